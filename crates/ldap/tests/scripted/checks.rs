@@ -1,0 +1,88 @@
+//! What valid answers, and silence, mean for a login.
+
+use std::time::Duration;
+
+use cassmail_service::{LdapAnswer, LdapError, WRONG_PASSWORD};
+
+use crate::messages::{BIND, SEARCH_DONE, accepted_login, entry, listing, result};
+use crate::server::{Ending, PASSWORD, ScriptedServer};
+
+#[tokio::test]
+async fn only_result_49_refuses_a_user_and_the_code_of_windows_gives_the_reason() {
+    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    for (code, text, expected) in [
+        (0, "", Some(LdapAnswer::Found("cn=bob".to_owned()))),
+        (49, "", Some(LdapAnswer::Refused(WRONG_PASSWORD))),
+        (
+            49,
+            "error, data 52e, v1\0",
+            Some(LdapAnswer::Refused(WRONG_PASSWORD)),
+        ),
+        (
+            49,
+            "error, data 533, v1\0",
+            Some(LdapAnswer::Refused("disabled in LDAP")),
+        ),
+        (10, "referral", None),
+        (14, "bind in progress", None),
+        (51, "busy", None),
+        (53, "unwilling to perform", None),
+    ] {
+        answers[2] = result(3, BIND, code, text);
+        let (answer, sent) = server.check(PASSWORD, &answers).await;
+        assert_eq!(answer.ok(), expected, "{code} {text}");
+        assert!(sent.contains(PASSWORD));
+    }
+}
+
+#[tokio::test]
+async fn an_empty_password_is_refused_although_the_server_would_accept_it() {
+    let server = ScriptedServer::in_clear().await;
+    let (answer, _) = server.check("", &accepted_login()).await;
+    assert_eq!(answer.unwrap(), LdapAnswer::Refused(WRONG_PASSWORD));
+}
+
+#[tokio::test]
+async fn with_two_entries_the_password_is_tried_for_neither() {
+    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    answers[1].splice(..0, entry(2, "cn=other\r\n"));
+    let (answer, sent) = server.check(PASSWORD, &answers).await;
+    let Err(LdapError::Entry(text)) = answer else {
+        panic!("{answer:?}")
+    };
+    assert_eq!(text, "several entries have this address: cn=other; cn=bob");
+    assert!(!sent.contains(PASSWORD));
+}
+
+#[tokio::test]
+async fn a_search_that_fails_after_an_entry_is_an_error_of_the_server() {
+    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    for (code, text) in [
+        (3, "time limit"),
+        (4, "size limit"),
+        (10, "referral"),
+        (32, "no base"),
+    ] {
+        answers[1] = [entry(2, "cn=bob"), result(2, SEARCH_DONE, code, text)].concat();
+        let (answer, sent) = server.check(PASSWORD, &answers).await;
+        assert!(matches!(answer, Err(LdapError::Server(_))), "{text}");
+        assert!(!sent.contains(PASSWORD), "{text}");
+        assert!(server.users(&answers).await.is_err(), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn silence_at_any_request_ends_at_the_timeout() {
+    let mut server = ScriptedServer::in_clear().await;
+    for (answered, seconds_of_listing) in [(0, 5), (1, 300), (2, 300)] {
+        server.ending = Ending::Silence(Duration::from_secs(5));
+        let (answer, _) = server.check(PASSWORD, &accepted_login()[..answered]).await;
+        assert_eq!(
+            answer.unwrap_err().to_string(),
+            "no answer within 5 seconds"
+        );
+        server.ending = Ending::Silence(Duration::from_secs(seconds_of_listing));
+        let error = server.users(&listing()[..answered]).await.unwrap_err();
+        assert!(error.to_string().starts_with("no answer"), "{error}");
+    }
+}
