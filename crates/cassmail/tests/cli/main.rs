@@ -13,6 +13,7 @@ mod handover;
 mod import;
 mod import_aliases;
 mod inbound;
+mod ldap;
 mod mailbox;
 mod moving;
 mod mta_sts;
