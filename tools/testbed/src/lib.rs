@@ -5,6 +5,7 @@
 //! | start, watch and end a program | [`Process`], [`run()`]; with its own system, [`Enclosure`] |
 //! | run cassmail | [`Cassmail`]; with ports, folder and store for a test, [`Server`] |
 //! | run other servers | [`Postfix`], [`Dovecot`], [`Pebble`], [`serve_smtp`], [`NameServer`] |
+//! | run LDAP servers | [`Slapd`], [`Samba`] |
 //! | talk to a server | [`Conversation`], [`Maildrop`], [`http_request`] |
 //! | wait | [`Wait`] |
 //! | send unusual messages and compare them | [`Message`], [`delivery`] |
@@ -42,7 +43,9 @@ mod postfix;
 mod process;
 mod receiver;
 mod run;
+mod samba;
 mod server;
+mod slapd;
 mod smtp;
 mod smtp_server;
 mod wait;
@@ -69,7 +72,9 @@ pub use postfix::Postfix;
 pub use process::{Process, STARTUP, supervised};
 pub use receiver::MailReceiver;
 pub use run::{GETMAIL, ProgramResult, installed, run};
+pub use samba::Samba;
 pub use server::{ACCOUNTS, Options, PASSWORD, Server};
+pub use slapd::Slapd;
 pub use smtp::{Conversation, stuffed};
 pub use smtp_server::{SmtpEvent, field_value, serve_smtp};
 pub use wait::Wait;

@@ -16,7 +16,7 @@ use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
 /// packages. Thunderbird has 88 MB to download and 306 MB on the disk; only Firefox is as large.
-const LAYERS: [(&str, &[&str]); 19] = [
+const LAYERS: [(&str, &[&str]); 21] = [
     // With the program that installs a base for images.
     ("buildah", &["buildah", "debootstrap", "wget"]),
     // With an authority that it can ask without a network.
@@ -51,6 +51,17 @@ const LAYERS: [(&str, &[&str]); 19] = [
     ("postfix", &["postfix", "libsasl2-modules"]),
     // With a scanner for viruses, without its signatures.
     ("rspamd", &["rspamd", "clamav-daemon"]),
+    // With the parts of a domain controller.
+    (
+        "samba",
+        &[
+            "samba",
+            "samba-ad-provision",
+            "samba-dsdb-modules",
+            "samba-vfs-modules",
+        ],
+    ),
+    ("slapd", &["slapd", "ldap-utils"]),
     // With a web server that takes port 80.
     (
         "systemd",
@@ -106,6 +117,15 @@ timeout 900 sh -c 'until grep -qs "expressions to the hyperscan tree" /var/log/r
     do sleep 1; done'
 "#;
 
+/// Creates the domain clinic.example, once for all tests. The attributes of its files go into a
+/// database, since not every file system can store them.
+const PROVISION_DOMAIN: &str = r"
+rm /etc/samba/smb.conf
+unshare --net samba-tool domain provision --realm CLINIC.EXAMPLE --domain CLINIC --host-name dc1 \
+    --dns-backend NONE --option 'server services = ldap' \
+    --option 'vfs objects = dfs_samba4 acl_xattr xattr_tdb'
+";
+
 /// The only layer that the ordinary run of CI needs.
 const ORDINARY: &str = "opendkim";
 
@@ -139,6 +159,7 @@ pub(crate) fn install(name: &str) -> Result<()> {
     let afterwards = match name {
         "buildah" => INSTALL_BASE_IMAGE,
         "rspamd" => COMPILE_PATTERNS,
+        "samba" => PROVISION_DOMAIN,
         _ => "",
     };
     let mut unshare = command("unshare", &spaces);

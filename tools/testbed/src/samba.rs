@@ -1,0 +1,46 @@
+//! Starts Samba as the domain controller of clinic.example, and manages its users.
+//!
+//! The domain is provisioned in the layers, so each test has its own copy without waiting for that.
+
+use std::net::{Ipv4Addr, TcpStream};
+use std::path::Path;
+
+use crate::{EnclosedProgram, Enclosure, STARTUP, free_address};
+
+const LDAPS_PORT: u16 = 636;
+
+/// A running domain controller that serves only LDAP.
+#[derive(Debug)]
+pub struct Samba {
+    /// Its own address on the loopback, since its ports cannot be changed.
+    pub address: Ipv4Addr,
+    program: EnclosedProgram,
+}
+
+impl Samba {
+    /// Starts it with the certificate in these files, and waits until it listens.
+    pub fn start(enclosure: &Enclosure, chain: &Path, key: &Path) -> Self {
+        let address = free_address(LDAPS_PORT).expect("the rights of root");
+        let program = enclosure.start(&[
+            "samba",
+            "--interactive",
+            "--model=single",
+            "--option=bind interfaces only=yes",
+            &format!("--option=interfaces={address}/8"),
+            &format!("--option=tls certfile={}", chain.display()),
+            &format!("--option=tls keyfile={}", key.display()),
+            "--option=tls cafile=",
+        ]);
+        let listens = || TcpStream::connect((address, LDAPS_PORT)).is_ok();
+        program.process.wait_until(STARTUP, listens).expect("samba");
+        Self { address, program }
+    }
+
+    /// Runs `samba-tool user` with these arguments.
+    #[track_caller]
+    pub fn user(&self, words: &[&str]) {
+        self.program
+            .run(&[&["samba-tool", "user"], words].concat())
+            .assert_success();
+    }
+}

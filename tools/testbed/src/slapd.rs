@@ -1,0 +1,71 @@
+//! Configures and starts slapd, the server of OpenLDAP, with the directory `dc=clinic,dc=example`.
+
+use std::path::Path;
+
+use crate::{EnclosedProgram, Enclosure};
+
+const SCHEMAS: &str = "include /etc/ldap/schema/core.schema
+include /etc/ldap/schema/cosine.schema
+include /etc/ldap/schema/inetorgperson.schema
+";
+
+/// Only users who have logged in can search, unless a setting allows more.
+const DATABASE: &str = "access to * by users read by anonymous auth
+moduleload back_mdb
+database mdb
+directory /run
+suffix dc=clinic,dc=example
+";
+
+const FIRST_ENTRIES: &str = "dn: dc=clinic,dc=example
+objectClass: domain
+
+dn: cn=Users,dc=clinic,dc=example
+objectClass: organizationalRole
+";
+
+/// The configuration and the users of a slapd.
+#[derive(Debug, Clone, Default)]
+#[must_use]
+pub struct Slapd {
+    settings: Vec<String>,
+    users: Vec<String>,
+}
+
+impl Slapd {
+    /// Adds a global line to `slapd.conf`.
+    pub fn set(mut self, line: &str) -> Self {
+        self.settings.push(format!("{line}\n"));
+        self
+    }
+
+    /// Offers TLS with the certificate in these files.
+    pub fn certificate(self, chain: &Path, key: &Path) -> Self {
+        self.set(&format!("TLSCertificateFile {}", chain.display()))
+            .set(&format!("TLSCertificateKeyFile {}", key.display()))
+    }
+
+    /// Adds a user below `cn=Users`, where Active Directory has them.
+    pub fn user(mut self, name: &str, address: &str, password: &str) -> Self {
+        self.users.push(format!(
+            "\ndn: cn={name},cn=Users,dc=clinic,dc=example\nobjectClass: inetOrgPerson\n\
+             sn: {name}\nmail: {address}\nuserPassword: {password}\n"
+        ));
+        self
+    }
+
+    /// Starts it, and waits until it listens on the loopback. It logs each request.
+    pub fn start(&self, enclosure: &Enclosure, port: u16, tls_port: u16) -> EnclosedProgram {
+        let (settings, entries) = ("/etc/slapd.conf", "/etc/entries.ldif");
+        enclosure.write(
+            settings,
+            &[SCHEMAS, &self.settings.concat(), DATABASE].concat(),
+        );
+        enclosure.write(entries, &[FIRST_ENTRIES, &self.users.concat()].concat());
+        let commands = format!(
+            "slapadd -q -f {settings} -l {entries} && slapd -d stats -f {settings} \
+             -h 'ldap://127.0.0.1:{port} ldaps://127.0.0.1:{tls_port}'"
+        );
+        enclosure.serve(&["sh", "-c", &commands], tls_port)
+    }
+}
