@@ -83,6 +83,15 @@ pub(super) fn with_released_versions(runner: &TestRunner<'_>, programs: &Program
     Ok(())
 }
 
+/// Two servers with passwords from a domain controller, on one node.
+pub(super) fn with_ldap(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+    let servers = programs.test(END_TO_END, "servers")?;
+    ONE.test(
+        runner,
+        [Step::tests(servers, &["--ignored", "ldap::cluster::"])?],
+    )
+}
+
 /// The service with its clients on two data centers of three nodes; then the tests that kill, pause
 /// and cut off nodes.
 pub(super) fn on_six_nodes(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {

@@ -97,6 +97,7 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     })?;
     if extent == Extent::Full {
         clusters::with_released_versions(runner, &programs)?;
+        clusters::with_ldap(runner, &programs)?;
         clusters::on_six_nodes(runner, &programs)?;
         laboratory::run(runner)?;
     }

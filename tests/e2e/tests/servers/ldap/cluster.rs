@@ -1,0 +1,60 @@
+//! Two nodes on one Cassandra lock out a user whom only the domain controller has disabled.
+
+use std::thread;
+use std::time::Duration;
+
+use cassmail_testbed::{Maildrop, Port, STARTUP, Wire};
+
+use super::logins::{ACCEPTED, REFUSED, app_password, assert_login, deliver, log_in};
+use super::site::{ANN, BOB, CONFIGURATION, HOST, PASSWORD, SERVICE_LOGIN, Site, import, table};
+
+#[test]
+#[ignore = "needs Cassandra, and waits for five minutes"]
+fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrives() {
+    let Some(site) = Site::with("samba") else {
+        return;
+    };
+    let samba = site.samba();
+    let table = table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN);
+    let first = site.cassmail(samba.address, &table);
+    import(&first);
+    let phone = app_password(&first, BOB);
+    let second = first.next_to(&CONFIGURATION, &site.settings(samba.address, &table));
+    let second = second.expect("CASSMAIL_STORE=cassandra");
+    let logins = [
+        (&first, PASSWORD),
+        (&first, &*phone),
+        (&second, PASSWORD),
+        (&second, &*phone),
+    ];
+    for (node, password) in logins {
+        assert_login(node, BOB, password, ACCEPTED);
+    }
+
+    samba.user(&["disable", "bob"]);
+    thread::scope(|scope| {
+        scope.spawn(|| thread::sleep(Duration::from_mins(5)));
+        // Logins in between must not extend the time.
+        thread::sleep(Duration::from_mins(3));
+        for (node, password) in logins {
+            log_in(node, BOB, password);
+        }
+    });
+    for (node, password) in logins {
+        assert_login(node, BOB, password, REFUSED);
+    }
+    for node in [&first, &second] {
+        node.logged("disabled in LDAP", 0);
+        assert_login(node, ANN, PASSWORD, ACCEPTED);
+        deliver(node, BOB);
+    }
+
+    let local = "for the successor";
+    first.administer(
+        &["account", "password", BOB, "--local", "--password-stdin"],
+        local,
+    );
+    let open = || Maildrop::over(Wire::connect(first.port(Port::Pop3))?, BOB, local);
+    let messages = STARTUP.until_ok(open).unwrap().retrieve_all().unwrap();
+    assert_eq!(messages.len(), 2);
+}
