@@ -13,7 +13,8 @@ use ldap3::{Ldap, Scope, SearchEntry};
 
 use crate::connection::{Connection, LdapUrl, Transport};
 use crate::results::{failed, lost, of_user_bind, printable, succeeded};
-use crate::users::{User, UserSearch};
+use crate::service_login::ServiceLogin;
+use crate::users::{FLAGS, User, UserSearch, addresses_to_import};
 
 /// Maximum time for a whole check, and for the login of an import.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,21 +25,12 @@ const LIST_TIMEOUT: Duration = Duration::from_mins(5);
 /// Entries that are asked for at once (RFC 2696). Active Directory sends at most 1,000.
 const PAGE_SIZE: i32 = 500;
 
-/// The entry as which cassmail searches.
-#[derive(Clone)]
-pub struct ServiceLogin {
-    /// Its name.
-    pub dn: String,
-    /// Reads its password for each connection, so that a new one needs no restart.
-    pub password: Arc<dyn Fn() -> Result<Secret, String> + Send + Sync>,
-}
-
 /// The client of one server.
 pub struct LdapClient {
     /// The server.
     pub url: LdapUrl,
     /// None for anonymous searches.
-    pub login: Option<ServiceLogin>,
+    pub login: Option<Arc<ServiceLogin>>,
     /// Where its users are.
     pub search: UserSearch,
     /// How it is reached.
@@ -55,14 +47,17 @@ impl LdapServer for LdapClient {
         address: &'a Address,
         password: Option<&'a Secret>,
     ) -> LdapFuture<'a, LdapAnswer> {
-        self.guarded(
-            CHECK_TIMEOUT,
-            Box::pin(async move {
-                let mut connection = self.log_in().await?;
-                self.check_user(&mut connection.ldap, address, password)
-                    .await
-            }),
-        )
+        Box::pin(async move {
+            let mut is_password_sent = false;
+            let requests = Box::pin(self.check_user(address, password, &mut is_password_sent));
+            let answer = self.guarded(CHECK_TIMEOUT, requests).await;
+            match answer {
+                Err(LdapError::Server(text)) if is_password_sent => {
+                    Err(LdapError::Unanswered(text))
+                }
+                answer => answer,
+            }
+        })
     }
 
     fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
@@ -70,9 +65,11 @@ impl LdapServer for LdapClient {
             LIST_TIMEOUT,
             Box::pin(async {
                 let mut connection = self.guarded(CHECK_TIMEOUT, Box::pin(self.log_in())).await?;
-                let mut users = self.find(&mut connection.ldap, None).await?;
-                users.retain(|user| user.refusal.is_none());
-                Ok(users.into_iter().map(|user| user.addresses).collect())
+                let users = self.find(&mut connection.ldap, None).await?;
+                match users.iter().find(|user| user.hides_flags) {
+                    Some(user) => Err(unreadable(FLAGS, user)),
+                    None => Ok(addresses_to_import(users)),
+                }
             }),
         )
     }
@@ -93,36 +90,44 @@ impl LdapClient {
 
     async fn log_in(&self) -> LdapResult<Connection> {
         let mut connection = self.transport.open(&self.url).await?;
-        if let Some(ServiceLogin { dn, password }) = &self.login {
-            let password = password().map_err(failed)?;
-            let reply = connection.ldap.simple_bind(dn, password.expose()).await;
-            succeeded(
-                "the login with bind_dn and password_file",
-                &reply.map_err(lost)?,
-            )?;
+        if let Some(login) = &self.login {
+            login
+                .bind(&mut connection.ldap, self.transport.clock.now())
+                .await?;
         }
         Ok(connection)
     }
 
     async fn check_user(
         &self,
-        ldap: &mut Ldap,
         address: &Address,
         password: Option<&Secret>,
+        is_password_sent: &mut bool,
     ) -> LdapResult<LdapAnswer> {
-        let mut users = self.find(ldap, Some(address)).await?;
+        let mut connection = self.log_in().await?;
+        let mut users = self.find(&mut connection.ldap, Some(address)).await?;
         users.retain(|user| user.has(address));
-        let refusal = users.iter().find_map(|user| user.refusal);
-        users.retain(|user| user.refusal.is_none());
         match (&users[..], password.map(Secret::expose)) {
-            ([], _) => Ok(LdapAnswer::Refused(refusal.unwrap_or("not found in LDAP"))),
+            ([], _) => Ok(LdapAnswer::Refused("not found in LDAP")),
+            (
+                [
+                    User {
+                        refusal: Some(reason),
+                        ..
+                    },
+                ],
+                _,
+            ) => Ok(LdapAnswer::Refused(reason)),
+            ([user], None) if user.hides_flags => Err(unreadable(FLAGS, user)),
             ([user], None) => Ok(LdapAnswer::Found(printable(&user.dn))),
             // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
             ([_], Some("")) => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
-            ([user], Some(password)) => of_user_bind(
-                &user.dn,
-                &ldap.simple_bind(&user.dn, password).await.map_err(lost)?,
-            ),
+            ([user], Some(password)) => {
+                *is_password_sent = true;
+                let reply = connection.ldap.simple_bind(&user.dn, password).await;
+                of_user_bind(&user.dn, &reply.map_err(lost)?)
+            }
+            // A disabled one counts, too: the mailbox and the app passwords may be a leaver's.
             ([one, other, ..], _) => {
                 let text = format!(
                     "several entries have this address: {}; {}",
@@ -151,14 +156,20 @@ impl LdapClient {
         while let Some(entry) = entries.next().await.map_err(lost)? {
             let user = User::of(SearchEntry::construct(entry), self.transport.clock.wall());
             if user.addresses.is_empty() {
-                let text = format!("bind_dn may not read {address_attribute} of {}", user.dn);
-                return Err(LdapError::Entry(printable(text)));
+                return Err(unreadable(address_attribute, &user));
             }
             users.push(user);
         }
         succeeded(&format!("the search below {base}"), &entries.finish().await)?;
         Ok(users)
     }
+}
+
+fn unreadable(attribute: &str, user: &User) -> LdapError {
+    LdapError::Entry(printable(format!(
+        "bind_dn may not read {attribute} of {}",
+        user.dn
+    )))
 }
 
 impl fmt::Debug for LdapClient {

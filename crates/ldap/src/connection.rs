@@ -1,8 +1,7 @@
 //! Opens a connection to a server, with TLS.
 //!
 //! `ldap3` gets one end of a socket pair instead of the network. Its own TLS would add a dozen
-//! crates to the build, and it reads without a limit: before TLS, anybody on the path could send
-//! elements that are nested until the stack of the whole process overflows.
+//! crates to the build, and leave no place for the limits of `framing`.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -11,9 +10,9 @@ use std::time::Duration;
 
 use cassmail_dns::Resolver;
 use cassmail_mail::Clock;
-use cassmail_net::TlsClient;
+use cassmail_net::{TlsClient, tls_failure};
 use cassmail_service::{LdapError, LdapResult};
-use cassmail_wire::{CertificateCheck, ServerIdentity};
+use cassmail_wire::{CertificateCheck, ServerIdentity, TlsFailure};
 use ldap3::exop::Exop;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, StdStream};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, copy, split};
@@ -114,7 +113,7 @@ impl Transport {
             client_certificate: None,
         };
         let secured = Box::pin(self.tls.connect(stream, &server)).await;
-        Connection::over(Box::new(secured.map_err(failed)?.0)).await
+        Connection::over(Box::new(secured.map_err(|error| not_secured(&error))?.0)).await
     }
 
     /// Connects to the first address that answers.
@@ -160,6 +159,13 @@ impl Connection {
             ldap,
             _transfer: JoinSet::from_iter([transfer]),
         })
+    }
+}
+
+fn not_secured(error: &std::io::Error) -> LdapError {
+    match tls_failure(error) {
+        TlsFailure::Untrusted => failed(format!("{error}; see tls.ca_certificates")),
+        _ => failed(error),
     }
 }
 

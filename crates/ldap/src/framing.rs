@@ -12,6 +12,10 @@ const MAX_DEPTH: usize = 16;
 /// Maximum number of bytes of a message, which has the addresses of at most one user.
 const MAX_MESSAGE_SIZE: usize = 1 << 20;
 
+/// Maximum number of bytes of a single value. `ldap3` parses that of a control once more, so this
+/// limits the depth there.
+const MAX_VALUE_SIZE: usize = 4096;
+
 /// The bit in the tag of an element that consists of other elements.
 const CONSTRUCTED: u8 = 0x20;
 
@@ -19,7 +23,7 @@ const CONSTRUCTED: u8 = 0x20;
 const LONG_FORM: u8 = 0x80;
 
 /// Copies whole messages until the stream ends, or one exceeds a limit.
-pub(crate) async fn copy_messages(
+pub async fn copy_messages(
     from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
 ) -> Result<()> {
@@ -41,6 +45,9 @@ async fn read_message(from: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>> {
         }
         open_ends.push(end);
         if tag & CONSTRUCTED == 0 {
+            if length > MAX_VALUE_SIZE {
+                return Err(ErrorKind::InvalidData.into());
+            }
             append(from, &mut message, length).await?;
         }
         open_ends.retain(|end| *end > message.len());

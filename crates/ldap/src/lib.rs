@@ -11,8 +11,11 @@ mod client;
 mod connection;
 mod framing;
 mod results;
+mod service_login;
 mod users;
 
-pub use client::{LdapClient, ServiceLogin};
+pub use client::LdapClient;
 pub use connection::{LdapUrl, Transport};
+pub use framing::copy_messages;
+pub use service_login::ServiceLogin;
 pub use users::UserSearch;

@@ -18,7 +18,8 @@ pub(crate) const DISABLED: &str = "disabled in LDAP";
 pub(crate) const EXPIRED: &str = "account has expired in LDAP";
 
 /// Active Directory adds an error code of Windows to its refusals.
-const WINDOWS_REASONS: [(&str, &str); 7] = [
+const WINDOWS_REASONS: [(&str, &str); 8] = [
+    ("data 52e", WRONG_PASSWORD),
     ("data 530", "LDAP allows no login at this time"),
     ("data 531", "LDAP allows no login from this machine"),
     ("data 532", "password has expired in LDAP"),
@@ -31,14 +32,9 @@ const WINDOWS_REASONS: [(&str, &str); 7] = [
 /// The meaning of the reply to a bind as the user with this DN.
 pub(crate) fn of_user_bind(dn: &str, reply: &Reply) -> LdapResult<LdapAnswer> {
     match reply.rc {
-        INVALID_CREDENTIALS => {
-            let known = WINDOWS_REASONS
-                .iter()
-                .find(|(code, _)| reply.text.contains(code));
-            Ok(LdapAnswer::Refused(
-                known.map_or(WRONG_PASSWORD, |(_, reason)| reason),
-            ))
-        }
+        INVALID_CREDENTIALS => Ok(LdapAnswer::Refused(
+            windows_reason(reply).unwrap_or(WRONG_PASSWORD),
+        )),
         // Some servers answer so for a locked entry, or one without a password.
         CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | UNWILLING_TO_PERFORM => Err(
             LdapError::Entry(printable(format!("the login of {dn} failed: {reply}"))),
@@ -47,10 +43,23 @@ pub(crate) fn of_user_bind(dn: &str, reply: &Reply) -> LdapResult<LdapAnswer> {
     }
 }
 
+fn windows_reason(reply: &Reply) -> Option<&'static str> {
+    let known = WINDOWS_REASONS
+        .iter()
+        .find(|(code, _)| reply.text.contains(code));
+    known.map(|(_, reason)| *reason)
+}
+
+/// Whether Active Directory has counted a bind toward a lockout.
+pub(crate) fn is_counted_by_windows(reply: &Reply) -> bool {
+    windows_reason(reply) == Some(WRONG_PASSWORD)
+}
+
 pub(crate) fn succeeded(request: &str, reply: &Reply) -> LdapResult<()> {
-    match reply.rc {
-        SUCCESS => Ok(()),
-        _ => Err(failed(format!("{request} failed: {reply}"))),
+    match (reply.rc, windows_reason(reply)) {
+        (SUCCESS, _) => Ok(()),
+        (_, Some(reason)) => Err(failed(format!("{request} failed: {reason}"))),
+        (_, None) => Err(failed(format!("{request} failed: {reply}"))),
     }
 }
 

@@ -1,17 +1,22 @@
 //! Says how users are searched, and reads their entries.
 
+use std::collections::HashSet;
+
 use cassmail_mail::{Address, UnixTime};
 use ldap3::{SearchEntry, ldap_escape, parse_filter};
 
 use crate::results::{DISABLED, EXPIRED};
 
 /// The attribute of Active Directory with the flags of an account, and the flag of a disabled one.
-const FLAGS: &str = "userAccountControl";
+pub(crate) const FLAGS: &str = "userAccountControl";
 const DISABLED_FLAG: i64 = 2;
 
 /// The attribute of Active Directory with the end of an account, in 100 ns since 1601; 0 for none.
 const EXPIRY: &str = "accountExpires";
 const SECONDS_FROM_1601_TO_1970: i64 = 11_644_473_600;
+
+/// An attribute that each account of Active Directory has, and that all may read.
+const LOGON_NAME: &str = "sAMAccountName";
 
 /// Where and how users are searched.
 #[derive(Debug, Clone)]
@@ -71,7 +76,7 @@ impl UserSearch {
 
     /// The attributes that [`User::of`] reads.
     pub(crate) fn attributes(&self) -> Vec<String> {
-        [&self.address_attribute, FLAGS, EXPIRY]
+        [&self.address_attribute, FLAGS, EXPIRY, LOGON_NAME]
             .map(str::to_owned)
             .into()
     }
@@ -84,32 +89,36 @@ pub(crate) struct User {
     pub(crate) addresses: Vec<String>,
     /// Why it may not log in. A bind would say so, too, but app passwords need none.
     pub(crate) refusal: Option<&'static str>,
+    /// Whether Active Directory does not show if it is disabled.
+    pub(crate) hides_flags: bool,
 }
 
 impl User {
-    pub(crate) fn of(entry: SearchEntry, now: UnixTime) -> Self {
-        let mut user = Self {
-            dn: entry.dn,
-            addresses: Vec::new(),
-            refusal: None,
+    pub(crate) fn of(mut entry: SearchEntry, now: UnixTime) -> Self {
+        let mut take = |wanted: &str| {
+            let found = entry
+                .attrs
+                .extract_if(|name, _| name.eq_ignore_ascii_case(wanted))
+                .next();
+            found.map(|(_, values)| values.concat())
         };
-        for (name, values) in entry.attrs {
-            let number: i64 = values.concat().parse().unwrap_or_default();
-            if name.eq_ignore_ascii_case(FLAGS) {
-                user.refusal = (number & DISABLED_FLAG != 0)
-                    .then_some(DISABLED)
-                    .or(user.refusal);
-            } else if name.eq_ignore_ascii_case(EXPIRY) {
-                let end = number / 10_000_000 - SECONDS_FROM_1601_TO_1970;
-                let has_ended = number > 0 && end <= now.as_secs().cast_signed();
-                user.refusal = user.refusal.or(has_ended.then_some(EXPIRED));
-            } else {
-                // An attribute may have several names, of which the server chooses one.
-                user.addresses
-                    .extend(values.iter().map(|value| value.trim().to_owned()));
-            }
+        let [flags, expiry] = [FLAGS, EXPIRY].map(|name| take(name)?.parse::<i64>().ok());
+        let hides_flags = take(LOGON_NAME).is_some() && flags.is_none();
+        let now = (now.as_secs().cast_signed() + SECONDS_FROM_1601_TO_1970) * 10_000_000;
+        let refusal = match (flags, expiry) {
+            (Some(flags), _) if flags & DISABLED_FLAG != 0 => Some(DISABLED),
+            (_, Some(end @ 1..)) if end <= now => Some(EXPIRED),
+            _ => None,
+        };
+        // What is left has the addresses, perhaps under another name of their attribute.
+        let addresses = entry.attrs.values().flatten();
+        let addresses = addresses.map(|value| value.trim().to_owned()).collect();
+        Self {
+            dn: entry.dn,
+            addresses,
+            refusal,
+            hides_flags,
         }
-        user
     }
 
     /// Servers compare more loosely, some without accents. That must open no other mailbox.
@@ -118,6 +127,21 @@ impl User {
         let mut own = self.addresses.iter().filter_map(|text| text.parse().ok());
         own.any(|own| folded(&own) == folded(address))
     }
+}
+
+/// The addresses of each user who may log in. Of the others only those remain that such a user has,
+/// too: they open no mailbox.
+pub(crate) fn addresses_to_import(mut users: Vec<User>) -> Vec<Vec<String>> {
+    let allowed = users.iter().filter(|user| user.refusal.is_none());
+    let in_use: HashSet<_> = allowed
+        .flat_map(|user| &user.addresses)
+        .map(|one| one.to_lowercase())
+        .collect();
+    for user in &mut users {
+        user.addresses
+            .retain(|one| in_use.contains(&one.to_lowercase()));
+    }
+    users.into_iter().map(|user| user.addresses).collect()
 }
 
 #[cfg(test)]

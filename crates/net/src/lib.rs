@@ -65,5 +65,5 @@ pub use source_gate::SourceGate;
 pub use tls::{
     Authorities, CertificateFiles, CertificateSummary, Certificates, ClientAuthorities,
     ClientCertificate, Expiry, IssuedCertificate, IssuedError, RevocationList, TlsClient, TlsError,
-    TlsService, has_system_authorities,
+    TlsService, has_system_authorities, tls_failure,
 };

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cassmail_service::{LdapAnswer, LdapError, WRONG_PASSWORD};
 
-use crate::messages::{BIND, SEARCH_DONE, accepted_login, entry, listing, result};
-use crate::server::{Ending, PASSWORD, ScriptedServer};
+use crate::messages::{BIND, BOB, SEARCH_DONE, accepted_login, entry, entry_with, listing, result};
+use crate::server::{Ending, PASSWORD, SERVICE_PASSWORD, ScriptedServer};
 
 #[tokio::test]
 async fn only_result_49_refuses_a_user_and_the_code_of_windows_gives_the_reason() {
@@ -84,5 +84,54 @@ async fn silence_at_any_request_ends_at_the_timeout() {
         server.ending = Ending::Silence(Duration::from_secs(seconds_of_listing));
         let error = server.users(&listing()[..answered]).await.unwrap_err();
         assert!(error.to_string().starts_with("no answer"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn the_address_of_a_disabled_user_opens_nothing_for_a_successor() {
+    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    answers[1].splice(
+        ..0,
+        entry_with(2, "cn=leaver", &[("userAccountControl", "514")]),
+    );
+    let (answer, _) = server.check(PASSWORD, &answers).await;
+    assert!(matches!(answer, Err(LdapError::Entry(_))), "{answer:?}");
+    assert_eq!(server.users(&answers).await.unwrap(), [[BOB], [BOB]]);
+}
+
+#[tokio::test]
+async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
+    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let hiding = entry_with(2, "cn=bob", &[("sAMAccountName", "bob")]);
+    answers[1] = [hiding, result(2, SEARCH_DONE, 0, "")].concat();
+    let errors = [
+        server.find(&answers).await.err(),
+        server.users(&answers).await.err(),
+    ];
+    for error in errors {
+        assert!(
+            error
+                .unwrap()
+                .to_string()
+                .contains("may not read userAccountControl")
+        );
+    }
+    assert!(server.check(PASSWORD, &answers).await.0.is_ok());
+}
+
+#[tokio::test]
+async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
+    let (server, mut sent_at) = (ScriptedServer::in_clear().await, Vec::new());
+    for minute in 0..71 {
+        let (answer, sent) = server
+            .check(PASSWORD, &[result(1, BIND, 49, "data 52e")])
+            .await;
+        assert!(matches!(answer, Err(LdapError::Server(_))), "{answer:?}");
+        sent_at.extend(sent.contains(SERVICE_PASSWORD).then_some(minute));
+        server.clock.advance(Duration::from_mins(1));
+    }
+    assert_eq!(sent_at, [0, 1, 36]);
+    for _ in 0..2 {
+        server.find(&accepted_login()).await.unwrap();
     }
 }

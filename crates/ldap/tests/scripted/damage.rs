@@ -3,7 +3,7 @@
 use cassmail_mail::Random;
 use cassmail_service::{LdapAnswer, LdapError};
 
-use crate::messages::{BOB, EXTENDED, accepted_login, listing, nested, success};
+use crate::messages::{BOB, EXTENDED, accepted_login, listing, nested, page_with_control, success};
 use crate::server::{PASSWORD, ScriptedServer};
 
 /// The answers up to each byte before their end.
@@ -37,7 +37,11 @@ async fn a_check_that_breaks_off_at_any_byte_neither_accepts_nor_refuses() {
     let server = ScriptedServer::in_clear().await;
     for answers in cuts(&accepted_login()) {
         let (answer, _) = server.check(PASSWORD, &answers).await;
-        assert!(matches!(answer, Err(LdapError::Server(_))), "{answers:x?}");
+        let is_expected = matches!(
+            (answers.len(), answer),
+            (1 | 2, Err(LdapError::Server(_))) | (3, Err(LdapError::Unanswered(_)))
+        );
+        assert!(is_expected, "{answers:x?}");
     }
 }
 
@@ -71,4 +75,23 @@ async fn a_deeply_nested_answer_does_not_overflow_the_stack() {
     let server = ScriptedServer::in_clear().await;
     let (answer, _) = server.check(PASSWORD, &[nested(100_000)]).await;
     assert!(matches!(answer, Err(LdapError::Server(_))), "{answer:?}");
+}
+
+#[tokio::test]
+async fn a_deeply_nested_control_does_not_overflow_the_stack() {
+    let (server, mut answers, mut value) =
+        (ScriptedServer::in_clear().await, listing(), Vec::new());
+    // With the shortest headers, up to the limit and far beyond.
+    for size in [4092, 65_000] {
+        while value.len() < size {
+            let header = match u16::try_from(value.len()).unwrap().to_be_bytes() {
+                [0, low @ ..0x80] => vec![0x30, low],
+                [0, low] => vec![0x30, 0x81, low],
+                [high, low] => vec![0x30, 0x82, high, low],
+            };
+            value = [header, value].concat();
+        }
+        answers[1] = page_with_control(2, &value);
+        assert!(server.users(&answers).await.is_err());
+    }
 }

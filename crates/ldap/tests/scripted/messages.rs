@@ -51,18 +51,34 @@ pub(crate) fn success(id: u8, tag: u8) -> Vec<u8> {
 
 /// An entry with Bob's address.
 pub(crate) fn entry(id: u8, dn: &str) -> Vec<u8> {
-    let mail = element(SEQUENCE, &[&string("mail"), &element(SET, &[&string(BOB)])]);
+    entry_with(id, dn, &[])
+}
+
+/// The same with further attributes.
+pub(crate) fn entry_with(id: u8, dn: &str, further: &[(&str, &str)]) -> Vec<u8> {
+    let attribute = |(name, value): &(&str, &str)| {
+        element(SEQUENCE, &[&string(name), &element(SET, &[&string(value)])])
+    };
+    let all: Vec<_> = [("mail", BOB)]
+        .iter()
+        .chain(further)
+        .flat_map(attribute)
+        .collect();
     message(
         id,
-        &element(SEARCH_ENTRY, &[&string(dn), &element(SEQUENCE, &[&mail])]),
+        &element(SEARCH_ENTRY, &[&string(dn), &element(SEQUENCE, &[&all])]),
     )
 }
 
 /// A page with one entry. The last page has an empty cookie (RFC 2696).
 fn page(id: u8, cookie: &str) -> Vec<u8> {
     let value = element(SEQUENCE, &[&[INTEGER, 1, 0], &string(cookie)]);
+    page_with_control(id, &value)
+}
+
+pub(crate) fn page_with_control(id: u8, value: &[u8]) -> Vec<u8> {
     let name = string("1.2.840.113556.1.4.319");
-    let control = element(SEQUENCE, &[&name, &element(OCTET_STRING, &[&value])]);
+    let control = element(SEQUENCE, &[&name, &element(OCTET_STRING, &[value])]);
     let done = [response(SEARCH_DONE, 0, ""), element(CONTROLS, &[&control])];
     [entry(id, "cn=bob"), message(id, &done.concat())].concat()
 }

@@ -32,7 +32,7 @@ pub(crate) struct ScriptedServer {
     pub(crate) ending: Ending,
     listener: TcpListener,
     client: LdapClient,
-    clock: ManualClock,
+    pub(crate) clock: ManualClock,
 }
 
 impl ScriptedServer {
@@ -56,10 +56,10 @@ impl ScriptedServer {
         let nobody = Authorities::Fingerprint([0; 32]);
         let client = LdapClient {
             url: format!("ldap://{host}:{port}").parse().unwrap(),
-            login: Some(ServiceLogin {
-                dn: "cn=cassmail".to_owned(),
-                password: Arc::new(|| Ok(Secret::new(SERVICE_PASSWORD.to_owned()))),
-            }),
+            login: Some(Arc::new(ServiceLogin::new(
+                "cn=cassmail".to_owned(),
+                || Ok(Secret::new(SERVICE_PASSWORD.to_owned())),
+            ))),
             search: UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
             transport: Transport {
                 resolver: Arc::new(resolver.unwrap()),
@@ -84,6 +84,13 @@ impl ScriptedServer {
         let (address, password) = (BOB.parse().unwrap(), Secret::new(password.to_owned()));
         self.during(self.client.check(&address, Some(&password)), answers)
             .await
+    }
+
+    /// The check for an app password.
+    pub(crate) async fn find(&self, answers: &[Vec<u8>]) -> LdapResult<LdapAnswer> {
+        self.during(self.client.check(&BOB.parse().unwrap(), None), answers)
+            .await
+            .0
     }
 
     pub(crate) async fn users(&self, answers: &[Vec<u8>]) -> LdapResult<Vec<Vec<String>>> {

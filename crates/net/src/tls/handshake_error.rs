@@ -69,7 +69,7 @@ pub(super) fn is_ended_by_server(error: &io::Error) -> bool {
 }
 
 /// What went wrong, by an explained error.
-pub(crate) fn tls_failure(error: &io::Error) -> TlsFailure {
+pub fn tls_failure(error: &io::Error) -> TlsFailure {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     inner.map_or(TlsFailure::Handshake, |refusal: &CertificateRefusal| {
         refusal.failure

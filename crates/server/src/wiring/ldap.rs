@@ -1,6 +1,6 @@
 //! Turns `[[login.ldap]]` into clients of LDAP servers.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::anyhow;
@@ -46,19 +46,13 @@ pub(super) fn directories(settings: &Settings, clock: &ProcessClock) -> Outcome<
 
 fn directory(ldap: &Ldap, transport: &Transport) -> Result<LdapOptions, String> {
     let search = UserSearch::new(&ldap.base, &ldap.address_attribute, &ldap.filter)?;
-    let login = |(dn, file): (String, PathBuf)| ServiceLogin {
-        dn,
-        password: Arc::new(move || password(&file)),
-    };
+    let login = ldap.bind_dn.clone().zip(ldap.password_file.clone());
+    let login = login.map(|(dn, file)| Arc::new(ServiceLogin::new(dn, move || password(&file))));
     let mut servers: Vec<Arc<dyn LdapServer>> = Vec::new();
     for url in &ldap.urls {
         servers.push(Arc::new(LdapClient {
             url: url.parse().map_err(|error| format!("urls: {error}"))?,
-            login: ldap
-                .bind_dn
-                .clone()
-                .zip(ldap.password_file.clone())
-                .map(login),
+            login: login.clone(),
             search: search.clone(),
             transport: transport.clone(),
         }));

@@ -64,31 +64,26 @@ impl LdapDirectory {
         self.servers.iter().all(WatchedServer::has_failed)
     }
 
-    /// The first answer of a server. A refusal is not repeated at the next one.
+    /// The first answer of a server. Only one gets the password: each would count a wrong one.
     pub(crate) async fn check(
         &self,
         address: &Address,
         password: Option<&Secret>,
     ) -> LdapResult<LdapAnswer> {
-        let (mut errors, mut was_sent) = (Vec::new(), false);
+        let mut errors = Vec::new();
         for one in self.working_first() {
             match self.check_at(one, address, password).await {
                 Ok(answer) => return Ok(answer),
                 Err(error @ LdapError::Entry(_)) => {
                     return Err(LdapError::Entry(one.named(&error)));
                 }
-                Err(error) => {
-                    was_sent |= matches!(error, LdapError::Unanswered(_));
-                    errors.push(one.named(&error));
+                Err(error @ LdapError::Unanswered(_)) => {
+                    return Err(LdapError::Unanswered(one.named(&error)));
                 }
+                Err(error @ LdapError::Server(_)) => errors.push(one.named(&error)),
             }
         }
-        let text = errors.join("; ");
-        Err(if was_sent {
-            LdapError::Unanswered(text)
-        } else {
-            LdapError::Server(text)
-        })
+        Err(LdapError::Server(errors.join("; ")))
     }
 
     /// The URL and the answer of each server, up to the first that refuses the password.

@@ -90,9 +90,15 @@ impl Ldap {
         if let Some(known) = recall() {
             return known;
         }
+        let queued = async {
+            (
+                self.turns.wait(&name).await,
+                directory.permits.acquire().await,
+            )
+        };
         let _turn = tokio::select! {
             biased;
-            turn = async { (self.turns.wait(&name).await, directory.permits.acquire().await) } => turn,
+            turn = queued => turn,
             () = self.clock.sleep(QUEUE_TIMEOUT) => {
                 return Err(LoginFailure::Ldap("too many logins wait for LDAP".to_owned()));
             }

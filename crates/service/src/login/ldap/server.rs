@@ -49,6 +49,7 @@ pub trait LdapServer: Debug + Send + Sync {
         password: Option<&'a Secret>,
     ) -> LdapFuture<'a, LdapAnswer>;
 
-    /// The addresses of each user who may log in, as they are written. The list is complete.
+    /// The addresses of each user who may log in, as they are written. The list is complete. An
+    /// address of several entries is there for each, also for a disabled one.
     fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>>;
 }

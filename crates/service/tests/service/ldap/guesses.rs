@@ -93,7 +93,7 @@ async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
     for password in ["of bob", "of bob", "a", "b", "c", "d"] {
         assert_ne!(clinic.log_in_from(HOTEL, BOB, password).await, "wrong");
     }
-    assert_eq!(clinic.servers[0].checks(), 3);
+    assert_eq!(clinic.servers[0].checks() + clinic.servers[1].checks(), 3);
     clinic.set_down(false);
     clinic.node.advance(MINUTE);
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
@@ -130,7 +130,10 @@ async fn check_guesses(steps: Vec<(u32, u8)>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::with_cases(32) })]
+    #![proptest_config(ProptestConfig {
+        rng_seed: prop::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::with_cases(32)
+    })]
 
     #[test]
     fn strangers_neither_lock_a_user_out_nor_learn_who_has_an_account(
