@@ -311,7 +311,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "a web port, an LDAP server or the drop folder of {{ $labels.instance }} does not work"
+          summary: "a part of {{ $labels.instance }} does not work, such as a web port or an LDAP server"
           runbook: docs/manual/alerts.md#cassmailpartfails
 
       - alert: CassmailKeyUnreadable

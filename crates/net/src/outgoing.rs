@@ -71,10 +71,8 @@ impl Connector {
             session,
             handler,
         } = request;
-        // A relay may ignore an expired certificate, and then reject each recipient permanently.
-        if let Some(certificate) = self.tls.certificate_for(&server)
-            && let Some(problem) = certificate.validity_problem(self.context.clock.wall_micros())
-        {
+        // Without a valid certificate, a relay may reject each recipient permanently.
+        if let Some(problem) = self.tls.certificate_problem(&server) {
             let end = ConnectionEnd::TlsFailed(TlsFailure::ClientCertificate, problem);
             return (session, handler, end);
         }

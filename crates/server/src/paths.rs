@@ -52,37 +52,37 @@ pub(crate) fn make_absolute(loaded: &mut Loaded, file: &Path) -> Outcome<Vec<Str
         };
         *pairs = std::mem::take(pairs).into_iter().map(whole).collect();
     }
-    let of_file = ["outbound.route", "listener", "login.ldap"].map(|list| loaded.is_of_file(list));
-    for (is_of_file, paths) in of_file
-        .into_iter()
-        .zip(paths_in_lists(&mut loaded.settings))
-    {
-        for path in paths.into_iter().flatten().filter(|_| is_of_file) {
-            *path = resolve(path, folder).path;
+    for list in ["outbound.route", "listener", "login.ldap"] {
+        if loaded.is_of_file(list) {
+            for path in paths_in(&mut loaded.settings, list).into_iter().flatten() {
+                *path = resolve(path, folder).path;
+            }
         }
     }
     Ok(warnings)
 }
 
-/// The paths of routes, of listeners, and of LDAP.
-fn paths_in_lists(settings: &mut Settings) -> [Vec<&mut Option<PathBuf>>; 3] {
-    let (routes, listeners) = (settings.routes.iter_mut(), settings.listeners.iter_mut());
-    let of_routes = routes.flat_map(|route| {
-        let server = &mut route.server;
-        [
-            &mut server.password_file,
-            &mut server.token_file,
-            &mut server.client_certificate,
-            &mut server.client_key,
-        ]
-    });
-    let of_listeners = listeners.flat_map(|one| [&mut one.client_ca, &mut one.client_crl]);
-    let of_ldap = settings.ldap.iter_mut().map(|one| &mut one.password_file);
-    [
-        of_routes.collect(),
-        of_listeners.collect(),
-        of_ldap.collect(),
-    ]
+/// The paths in all tables of a list.
+fn paths_in<'a>(settings: &'a mut Settings, list: &str) -> Vec<&'a mut Option<PathBuf>> {
+    let servers = settings.routes.iter_mut().map(|route| &mut route.server);
+    let (listeners, ldap) = (settings.listeners.iter_mut(), settings.ldap.iter_mut());
+    match list {
+        "outbound.route" => servers
+            .flat_map(|one| {
+                [
+                    &mut one.password_file,
+                    &mut one.token_file,
+                    &mut one.client_certificate,
+                    &mut one.client_key,
+                ]
+            })
+            .collect(),
+        "listener" => listeners
+            .flat_map(|one| [&mut one.client_ca, &mut one.client_crl])
+            .collect(),
+        "login.ldap" => ldap.map(|one| &mut one.password_file).collect(),
+        _ => Vec::new(),
+    }
 }
 
 /// Fails if a relative `data_dir` has a store both below the folder of the file and below the

@@ -274,8 +274,8 @@ catalogue! {
     store_requests_total: Counter = "cassmail_store_requests_total",
         "Requests to Cassandra; a batch is one.", "What does a mail cost?";
     failing_parts: FailingParts = "cassmail_failing_parts",
-        "Ports for HTTP that cannot be opened, LDAP servers that fail, and the drop folder if it \
-         cannot be read.",
+        "Optional parts that fail: ports for HTTP, LDAP servers, files for client certificates, \
+         the drop folder.",
         "Does everything work that is configured?";
     log_lines_dropped_total: Counter = "cassmail_log_lines_dropped_total",
         "Log lines that were dropped because standard error was too slow.", "Is the log complete?";

@@ -80,7 +80,7 @@ impl Authority {
 
     /// A revocation list whose next update is due in this year.
     pub fn list_until(&self, year: i32, names: &[&str]) -> CertificateRevocationList {
-        let this_update = date_time_ymd(2000, 1, 1);
+        let this_update = date_time_ymd(2020.min(year - 1), 1, 1);
         let revoked = names.iter().map(|name| RevokedCertParams {
             serial_number: name.as_bytes().to_vec().into(),
             revocation_time: this_update,

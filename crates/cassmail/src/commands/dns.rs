@@ -96,6 +96,12 @@ async fn route(client: &Client, address: &str, json: bool) -> Outcome {
         let probed = prefixed("\tclient certificate ", host.client_certificate.as_ref());
         print::data(format!("{name}\t{address}\tTLS {tls}{policy}{probed}"));
     }
+    let mut probes = route.hosts.iter().flat_map(|host| &host.client_certificate);
+    if probes.any(|result| result.starts_with("failed")) {
+        return Err(Failure::failed(anyhow::anyhow!(
+            "the test of the client certificate has failed"
+        )));
+    }
     Ok(())
 }
 

@@ -17,13 +17,29 @@ const OAUTH: &str = "[login.oauth]\nissuer = 'https://id.example'\naudience = 'm
 const CASSANDRA: &str = "store.kind = 'cassandra'\n[store.cassandra]\n\
     contact_points = ['127.0.0.1:9']\nlocal_datacenter = 'dc1'\n";
 
+fn in_table(key: &'static str, table: &str) -> (&'static str, String) {
+    let (_, name) = key.rsplit_once('.').unwrap();
+    (key, format!("{table}{name} = 'FOLDER/missing'\n"))
+}
+
+/// As [`cases`], for the files without which the server starts, so that mail arrives.
+fn optional_cases() -> [(&'static str, String); 3] {
+    let with_key = |table: &str| table.replace("user = 'me'", "client_key = 'FOLDER/key'");
+    let ldap = "[[login.ldap]]\ndomains = ['here.example']\nurls = ['ldap://127.0.0.1:9']\n\
+                base = 'dc=a'\nbind_dn = 'cn=me'\n";
+    [
+        in_table(
+            "outbound.smarthost.client_certificate",
+            &with_key(SMARTHOST),
+        ),
+        in_table("outbound.route.client_certificate", &with_key(ROUTE)),
+        in_table("login.ldap.password_file", ldap),
+    ]
+}
+
 /// Each setting that names a file, and a configuration in which only that file is missing.
 fn cases() -> Vec<(&'static str, String)> {
     let own = format!("{CASSANDRA}ca_certificate = 'FOLDER/chain'\n");
-    let in_table = |key: &'static str, table: &str| {
-        let (_, name) = key.rsplit_once('.').unwrap();
-        (key, format!("{table}{name} = 'FOLDER/missing'\n"))
-    };
     let others = "tls.additional_certificates = { 'FOLDER/missing' = 'FOLDER/key' }\n";
     vec![
         in_table("tls.certificate", "[tls]\nkey = 'FOLDER/key'\n"),
@@ -55,7 +71,7 @@ fn cases() -> Vec<(&'static str, String)> {
 
 #[test]
 fn a_missing_file_fails_the_check_as_it_fails_the_start() {
-    for (key, text) in cases() {
+    for (key, text) in cases().into_iter().chain(optional_cases()) {
         let server = ServerFolder::configured("");
         let (chain, private) = (server.path("chain"), server.path("key"));
         cassmail_testbed::write_certificate(&["here.example"], &chain, &private);
@@ -65,6 +81,9 @@ fn a_missing_file_fails_the_check_as_it_fails_the_start() {
         let checked = server.run(&["config", "check"]);
         assert!(checked.error(78).contains("/missing"), "{key}: {checked:?}");
         assert!(!server.path("data").exists(), "the check creates nothing");
+        if optional_cases().iter().any(|case| case.0 == key) {
+            continue;
+        }
         let started = run_with(&mut server.command(&["serve"]), b"");
         assert_eq!(started.error(78), checked.error(78), "{key}");
     }
@@ -83,6 +102,9 @@ fn each_setting_that_names_a_file_has_a_case() {
             keys.insert(format!("{table}{name}"));
         }
     }
-    let tested = cases().into_iter().map(|(key, _)| key.to_owned());
+    let tested = cases()
+        .into_iter()
+        .chain(optional_cases())
+        .map(|(key, _)| key.to_owned());
     assert_eq!(keys, tested.collect());
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwapOption;
 use cassmail_wire::{CertificateCheck, ServerIdentity, TlsParameters};
 use parking_lot::RwLock;
 use rustls::client::Resumption;
@@ -54,7 +54,7 @@ struct Configurations {
     unverified: Arc<ClientConfig>,
     /// None if there are no authorities.
     verified: ArcSwapOption<Verified>,
-    client_certificates: RwLock<Vec<Arc<ArcSwap<ClientCertificate>>>>,
+    client_certificates: RwLock<Vec<Arc<ArcSwapOption<ClientCertificate>>>>,
 }
 
 /// TLS with servers that have to prove their names.
@@ -111,8 +111,17 @@ impl TlsClient {
 
     /// Shows a certificate, also after it was replaced, to each server whose [`ServerIdentity`]
     /// names its file.
-    pub fn add_client_certificate(&self, certificate: Arc<ArcSwap<ClientCertificate>>) {
+    pub fn add_client_certificate(&self, certificate: Arc<ArcSwapOption<ClientCertificate>>) {
         self.0.client_certificates.write().push(certificate);
+    }
+
+    /// Why a server cannot get the client certificate that is configured for it; none if it can.
+    pub(crate) fn certificate_problem(&self, server: &ServerIdentity) -> Option<String> {
+        server.client_certificate.as_ref()?;
+        match self.certificate_for(server) {
+            Some(certificate) => certificate.validity_problem(self.0.clock.wall_micros()),
+            None => Some("the client certificate is not usable; see cassmail status".to_owned()),
+        }
     }
 
     /// The client certificate for a server. One that need not prove its name gets none.
@@ -122,7 +131,7 @@ impl TlsClient {
     ) -> Option<Arc<ClientCertificate>> {
         let file = server.client_certificate.as_ref()?;
         let all = self.0.client_certificates.read();
-        let mut current = all.iter().map(|one| one.load_full());
+        let mut current = all.iter().filter_map(|one| one.load_full());
         current.find(|one| one.file == *file && is_verified(server))
     }
 

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
-use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 
 use super::certificates::read;
+use super::client_verifier::ClientVerifier;
 use super::error::{TlsError, unsuitable};
 use super::outline::Outline;
 use super::pem::{CHAIN, LIST, parse_chain};
-use super::provider::server_provider;
 use super::revocation_list::RevocationList;
 use super::summary::{CertificateSummary, common_name};
 
@@ -52,23 +51,35 @@ impl ClientAuthorities {
             without_list =
                 match_lists(&certificates, &lists).map_err(|text| unsuitable(file, text))?;
         }
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), server_provider())
-            .with_crls(lists.iter().map(|list| list.der.clone()))
-            // A root is often kept offline, and publishes no list.
-            .only_check_end_entity_revocation()
-            .build()
+        let verifier = ClientVerifier::new(roots, &lists)
             .map_err(|error| unsuitable(file, error.to_string()))?;
         Ok(Self {
             authorities,
             lists,
             without_list,
-            verifier,
+            verifier: Arc::new(verifier),
         })
+    }
+
+    /// The name of an authority of which `new` has only older lists. They may lack revocations.
+    pub fn outdated_in(&self, new: &Self) -> Option<&str> {
+        let is_newer = |own: &&RevocationList| {
+            let of_issuer = new.lists.iter().filter(|list| list.issuer == own.issuer);
+            of_issuer
+                .map(|list| list.this_update)
+                .max()
+                .is_some_and(|time| time < own.this_update)
+        };
+        self.lists
+            .iter()
+            .find(is_newer)
+            .map(|list| list.name.as_str())
     }
 }
 
 /// Returns the names of the authorities that have no list, except for the issuers of other
-/// authorities. Fails for a list with a wrong signature, which would lock out all its clients.
+/// authorities. Fails for a list with a wrong signature, which would lock out all its clients,
+/// and for two lists that may be of one key, since the older one would admit revoked clients.
 fn match_lists(
     authorities: &[CertificateDer<'_>],
     lists: &[RevocationList],
@@ -78,19 +89,37 @@ fn match_lists(
             .iter()
             .filter_map(|der| Some((der, Outline::of(der)?)))
     };
+    // For each list, its issuer's name, and the certificates whose key has signed it.
+    let mut signed: Vec<(&[u8], Vec<_>)> = Vec::new();
+    for list in lists {
+        let (name, issuer) = (&list.name, &list.issuer[..]);
+        let named = || {
+            all()
+                .filter(|(_, one)| one.subject == issuer)
+                .map(|(der, _)| der)
+        };
+        let own = (
+            issuer,
+            named()
+                .filter(|der| list.is_signed_by(der))
+                .collect::<Vec<_>>(),
+        );
+        if own.1.is_empty() && named().next().is_some() {
+            return Err(format!(
+                "the list of {name} is not signed by the key of that authority in client_ca, or \
+                 not with SHA-256 or better"
+            ));
+        }
+        if signed.contains(&own) {
+            return Err(format!("it has two lists of {name}; keep only the newest"));
+        }
+        signed.push(own);
+    }
     let mut without_list = Vec::new();
     for (der, Outline { subject, .. }) in all() {
-        let name = common_name(subject);
-        match lists.iter().find(|list| list.issuer == subject) {
-            Some(list) if list.is_signed_by(der) => {}
-            Some(_) => {
-                return Err(format!(
-                    "the list of {name} is not signed by the key of that authority; expected one \
-                     key for each name in client_ca, and a signature with SHA-256 or better"
-                ));
-            }
-            None if all().any(|(_, one)| one.issuer == subject && !one.is_self_signed()) => {}
-            None => without_list.push(name),
+        let has_list = signed.iter().any(|(_, signers)| signers.contains(&der));
+        if !has_list && !all().any(|(_, one)| one.issuer == subject && !one.is_self_signed()) {
+            without_list.push(common_name(subject));
         }
     }
     Ok(without_list)

@@ -22,12 +22,13 @@ pub struct RevocationList {
     pub fingerprint: String,
     /// When the next list is due, in seconds since 1970.
     pub next_update: u64,
+    pub(super) this_update: u64,
     pub(super) issuer: Vec<u8>,
     pub(super) der: CertificateRevocationListDer<'static>,
 }
 
 impl RevocationList {
-    /// The lists in the content of a file: at least one, and at most one of each authority.
+    /// The lists in the content of a file: at least one.
     pub fn parse_all(path: &Path, content: &[u8]) -> Result<Vec<Self>, TlsError> {
         let mut lists: Vec<Self> = Vec::new();
         for der in parse_lists((path, content))? {
@@ -35,11 +36,6 @@ impl RevocationList {
                 .map_err(|error| unsuitable(path, explained(&error, &der)))?;
             let list = Self::of(der);
             let list = list.ok_or_else(|| unsuitable(path, "the list is larger than 16 MiB"))?;
-            // webpki consults only the first list of an authority, which may be the older one.
-            if lists.iter().any(|other| other.issuer == list.issuer) {
-                let text = format!("it has two lists of {}; keep only the newest", list.name);
-                return Err(unsuitable(path, text));
-            }
             lists.push(list);
         }
         Ok(lists)
@@ -51,6 +47,7 @@ impl RevocationList {
         Some(Self {
             name: common_name(issuer),
             fingerprint: fingerprint(&der),
+            this_update: time(&field(&der, 3)?)?,
             next_update: time(&field(&der, 4)?)?,
             issuer: issuer.to_vec(),
             der,

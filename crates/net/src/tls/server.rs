@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
+use arc_swap::ArcSwapOption;
 use cassmail_wire::TlsParameters;
 use rustls::ServerConfig;
 use rustls::crypto::aws_lc_rs::Ticketer;
@@ -25,7 +25,7 @@ use super::{VERSIONS, parameters};
 #[derive(Clone)]
 pub struct TlsService {
     config: Arc<ServerConfig>,
-    client_authorities: Option<Arc<ArcSwap<ClientAuthorities>>>,
+    client_authorities: Option<Arc<ArcSwapOption<ClientAuthorities>>>,
 }
 
 impl TlsService {
@@ -51,8 +51,11 @@ impl TlsService {
     }
 
     /// Requires of each client a certificate of these authorities (RFC 8314 4.2), also after they
-    /// were replaced.
-    pub fn require_client_certificates(&mut self, authorities: Arc<ArcSwap<ClientAuthorities>>) {
+    /// were replaced. While there are none, each client is refused.
+    pub fn require_client_certificates(
+        &mut self,
+        authorities: Arc<ArcSwapOption<ClientAuthorities>>,
+    ) {
         self.client_authorities = Some(authorities);
     }
 
@@ -62,10 +65,13 @@ impl TlsService {
         let Some(authorities) = &self.client_authorities else {
             return Ok(ServerConfig::clone(&self.config));
         };
+        let unusable =
+            || io::Error::other("client_ca or client_crl is not usable; see cassmail status");
+        let authorities = authorities.load_full().ok_or_else(unusable)?;
         let mut config = ServerConfig::builder_with_provider(self.config.crypto_provider().clone())
             .with_protocol_versions(VERSIONS)
             .map_err(io::Error::other)?
-            .with_client_cert_verifier(Arc::clone(&authorities.load().verifier))
+            .with_client_cert_verifier(Arc::clone(&authorities.verifier))
             .with_cert_resolver(Arc::clone(&self.config.cert_resolver));
         config
             .alpn_protocols

@@ -120,7 +120,10 @@ impl Reloader {
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
-        let client_certificates = ClientCertificates::load(&self.started.settings)?;
+        let client_certificates = self
+            .reloadable
+            .client_certificates
+            .load_again(&self.started.settings)?;
         // New connections read these files by themselves, so a bad one must not stop a reload.
         if new.settings.store.kind == cassmail_config::StoreKind::Cassandra
             && let Err(failure) = wiring::cluster::configured_options(&new.settings, None)
@@ -155,7 +158,9 @@ impl Reloader {
         }
         let mut changes = self.changes(&new);
         let in_use = &self.reloadable.client_certificates;
-        changes.now.extend(in_use.replace(&client_certificates));
+        changes
+            .now
+            .extend(in_use.replace(&client_certificates, &self.reloadable.metrics));
         let now = cassmail_net::ProcessClock::system().wall_micros();
         in_use.report(&self.reloadable.metrics, now);
         // A renewed certificate has the path of the previous one, but other names or another end.

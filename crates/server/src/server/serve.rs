@@ -91,7 +91,6 @@ async fn open_and_serve(
         dev::open_user_page(&mut loaded.settings, *ports);
     }
     let certificates = mode.certificates(&loaded)?;
-    let client_certificates = ClientCertificates::load(&loaded.settings)?;
     let tokens = wiring::tokens(&loaded)?;
     let settings = &loaded.settings;
 
@@ -99,6 +98,7 @@ async fn open_and_serve(
     let logs = start_logs(settings, &metrics)?;
     panics::watch(metrics.panics());
     log_advice(settings, &advice, &mode);
+    let client_certificates = ClientCertificates::load_to_serve(settings, &metrics);
 
     data_folder::prepare(&settings.identity.data_dir)?;
     if let Some(folder) = &settings.identity.run_dir {

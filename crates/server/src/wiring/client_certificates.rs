@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
+use arc_swap::ArcSwapOption;
 use cassmail_config::{Settings, check_secret_file};
 use cassmail_net::{CertificateFiles, ClientAuthorities, ClientCertificate, Expiry, TlsClient};
 use cassmail_telemetry::ClientTlsSetting::{self, Authorities, Certificate, RevocationLists};
@@ -12,13 +12,16 @@ use cassmail_telemetry::{Label as _, Metrics, event};
 
 use crate::exit::{Failure, Outcome};
 
+/// What the status calls them if they fail.
+const PART: &str = "A listener or smarthost with client certificates";
+
 /// The content of the files. Clones, listeners and the TLS client share it, so all see a reload.
 #[derive(Clone, Default)]
 pub struct ClientCertificates {
     /// By the name of the listener.
-    listeners: Vec<(String, Arc<ArcSwap<ClientAuthorities>>)>,
+    listeners: Vec<(String, Arc<ArcSwapOption<ClientAuthorities>>)>,
     /// By the table of the configuration; routes are numbered from 1.
-    smarthosts: Vec<(String, Arc<ArcSwap<ClientCertificate>>)>,
+    smarthosts: Vec<(String, Arc<ArcSwapOption<ClientCertificate>>)>,
 }
 
 /// A certificate or a revocation list in one of the files.
@@ -36,16 +39,34 @@ pub(crate) struct FileEntry {
 impl ClientCertificates {
     /// Reads all files; an error names the table of the configuration, and the file.
     pub fn load(settings: &Settings) -> Outcome<Self> {
-        let mut all = Self::default();
+        let (all, failures) = Self::read(settings);
+        failures.into_iter().next().map_or(Ok(all), Err)
+    }
+
+    /// Reads what can be read. A list that a timer has left empty must not keep other mail from
+    /// starting: until a reload, its listener refuses all clients, and mail for a smarthost waits.
+    pub(crate) fn load_to_serve(settings: &Settings, metrics: &Metrics) -> Self {
+        let (all, failures) = Self::read(settings);
+        if !failures.is_empty() {
+            let reasons: Vec<_> = failures.iter().map(Failure::reason).collect();
+            let error = reasons.join("; ") + "; then: cassmail certificate reload";
+            tracing::error!(event = event::SERVICE_ADVICE, error, "{PART} does not work");
+            metrics.failing_parts.set(PART, Some(error));
+        }
+        all
+    }
+
+    fn read(settings: &Settings) -> (Self, Vec<Failure>) {
+        let (mut all, mut failures) = (Self::default(), Vec::new());
         for listener in &settings.listeners {
             let (name, Some(file)) = (listener.name.clone(), &listener.client_ca) else {
                 continue;
             };
             let about = format!("listener.{name}: failed to");
             let read = ClientAuthorities::read(file, listener.client_crl.as_deref())
-                .map_err(|error| Failure::configuration(error).about(&about))?;
+                .map_err(|error| failures.push(Failure::configuration(error).about(&about)));
             all.listeners
-                .push((name, ArcSwap::from_pointee(read).into()));
+                .push((name, ArcSwapOption::from_pointee(read.ok()).into()));
         }
         let routes = settings.routes.iter().zip(1_usize..);
         let routes = routes.map(|(route, at)| (format!("outbound.route.{at}"), &route.server));
@@ -55,20 +76,34 @@ impl ClientCertificates {
             let Some((chain, key)) = chain.zip(server.client_key.clone()) else {
                 continue;
             };
-            let about = format!("{table}.client_key:");
-            check_secret_file(&key).map_err(|error| Failure::configuration(error).about(&about))?;
-            let about = format!("{table}.client_certificate: failed to");
-            let read = ClientCertificate::read(&CertificateFiles { chain, key })
-                .map_err(|error| Failure::configuration(error).about(&about))?;
+            let read = read_certificate(&table, &CertificateFiles { chain, key });
+            let read = read.map_err(|failure| failures.push(failure));
             all.smarthosts
-                .push((table, ArcSwap::from_pointee(read).into()));
+                .push((table, ArcSwapOption::from_pointee(read.ok()).into()));
         }
-        Ok(all)
+        (all, failures)
+    }
+
+    /// Reads the files again for [`Self::replace`]; fails for a list older than that in use.
+    pub(crate) fn load_again(&self, settings: &Settings) -> Outcome<Self> {
+        let new = Self::load(settings)?;
+        for ((_, in_use), (listener, new)) in self.listeners.iter().zip(usable(&new.listeners)) {
+            if let Some(in_use) = in_use.load_full()
+                && let Some(name) = in_use.outdated_in(&new)
+            {
+                return Err(Failure::configuration(anyhow::anyhow!(
+                    "listener.{listener}.client_crl: the list of {name} is older than that in use, \
+                     and may admit revoked clients; get the newest, or restart to use this one"
+                )));
+            }
+        }
+        Ok(new)
     }
 
     /// Uses `new`, which was loaded with the same settings, from the next handshake on. Returns the
     /// settings whose files have changed.
-    pub(crate) fn replace(&self, new: &Self) -> BTreeSet<String> {
+    pub(crate) fn replace(&self, new: &Self, metrics: &Metrics) -> BTreeSet<String> {
+        metrics.failing_parts.set(PART, None);
         let (before, after) = (self.entries(), new.entries());
         for ((_, in_use), (_, new)) in self.listeners.iter().zip(&new.listeners) {
             in_use.store(new.load_full());
@@ -82,7 +117,7 @@ impl ClientCertificates {
     }
 
     /// The authorities of a listener; none if it has no `client_ca`.
-    pub(crate) fn of_listener(&self, name: &str) -> Option<Arc<ArcSwap<ClientAuthorities>>> {
+    pub(crate) fn of_listener(&self, name: &str) -> Option<Arc<ArcSwapOption<ClientAuthorities>>> {
         let found = self.listeners.iter().find(|(listener, _)| listener == name);
         found.map(|(_, authorities)| Arc::clone(authorities))
     }
@@ -105,8 +140,8 @@ impl ClientCertificates {
                 fingerprint: fingerprint.to_owned(),
             });
         };
-        for (name, files) in &self.listeners {
-            let (table, files) = (&format!("listener.{name}"), files.load());
+        for (name, files) in usable(&self.listeners) {
+            let table = &format!("listener.{name}");
             for it in &files.authorities {
                 add(table, Authorities, &it.name, &it.fingerprint, it.not_after);
             }
@@ -120,8 +155,8 @@ impl ClientCertificates {
                 );
             }
         }
-        for (table, certificate) in &self.smarthosts {
-            let it = &certificate.load().summary;
+        for (table, certificate) in usable(&self.smarthosts) {
+            let it = &certificate.summary;
             add(table, Certificate, &it.name, &it.fingerprint, it.not_after);
         }
         entries
@@ -140,16 +175,16 @@ impl ClientCertificates {
                 advice.push(format!("{}: {} {problem}", entry.setting, entry.name));
             }
         }
-        for (listener, files) in &self.listeners {
-            for name in &files.load().without_list {
+        for (listener, files) in usable(&self.listeners) {
+            for name in &files.without_list {
                 advice.push(format!(
                     "listener.{listener}.client_crl: no list of {name}, so the clients that it has \
                      signed itself are refused; add its list"
                 ));
             }
         }
-        for (table, certificate) in &self.smarthosts {
-            if !certificate.load().summary.is_for_clients {
+        for (table, certificate) in usable(&self.smarthosts) {
+            if !certificate.summary.is_for_clients {
                 advice.push(format!(
                     "{table}.client_certificate lacks the usage clientAuth, so the server may \
                      refuse it; get one with that usage"
@@ -159,7 +194,7 @@ impl ClientCertificates {
         advice
     }
 
-    /// Updates the metric with the first end of each kind, and logs the warnings.
+    /// Updates the metrics and the status, and logs the warnings.
     pub(crate) fn report(&self, metrics: &Metrics, wall_micros: u64) {
         let entries = self.entries();
         for &kind in ClientTlsSetting::ALL {
@@ -168,8 +203,28 @@ impl ClientCertificates {
             let gauge = metrics.tls_client_not_after_seconds.of(kind);
             gauge.set(first.unwrap_or(0).cast_signed());
         }
+        for (listener, files) in usable(&self.listeners) {
+            let names = files.without_list.join(", ");
+            let failure = format!("it has no list of {names}, whose clients are refused");
+            let part = format!("The client_crl of listener {listener}");
+            metrics
+                .failing_parts
+                .set(&part, (!files.without_list.is_empty()).then_some(failure));
+        }
         for advice in self.advice(wall_micros) {
             tracing::warn!(event = event::SERVICE_ADVICE, "{advice}");
         }
     }
+}
+
+fn usable<T>(all: &[(String, Arc<ArcSwapOption<T>>)]) -> impl Iterator<Item = (&str, Arc<T>)> {
+    all.iter()
+        .filter_map(|(name, files)| Some((name.as_str(), files.load_full()?)))
+}
+
+fn read_certificate(table: &str, files: &CertificateFiles) -> Outcome<ClientCertificate> {
+    let about = format!("{table}.client_key:");
+    check_secret_file(&files.key).map_err(|error| Failure::configuration(error).about(&about))?;
+    let about = format!("{table}.client_certificate: failed to");
+    ClientCertificate::read(files).map_err(|error| Failure::configuration(error).about(&about))
 }

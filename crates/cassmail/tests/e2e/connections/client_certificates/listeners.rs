@@ -208,6 +208,7 @@ fn clients_of_an_authority_without_a_list_are_refused_as_the_check_says() {
     let [one, other] = ["One", "Other"].map(Authority::root);
     let clinic = pop3s(&(one.pem() + &other.pem()), &one.list(&[]));
     assert!(prints(&clinic.server, "config check", "no list of Other"));
+    prints(&clinic.server, "status", "no list of Other");
     poll(&one.issue("bob").client(), clinic.port).unwrap();
     clinic.refuses(&other.issue("bob").client(), "no_revocation_list");
 }
@@ -234,7 +235,12 @@ fn a_bad_file_fails_the_reload_and_the_former_files_stay() {
     let clinic = pop3s(&pem, &ca.list(&["stolen"]));
     let [of_client, _] = ca.issue("bob").write(clinic.files.path(), "bob");
     let of_namesake = Authority::root("Clinic CA").list(&[]);
-    let cases: [(_, Vec<u8>, _); 9] = [
+    let cases: [(_, Vec<u8>, _); 10] = [
+        (
+            "ca.crl",
+            ca.list_until(2001, &[]).der().to_vec(),
+            "older than that in use",
+        ),
         ("ca.pem", Vec::new(), "BEGIN CERTIFICATE"),
         ("ca.pem", pem[..200].into(), "damaged"),
         (
@@ -322,4 +328,44 @@ fn after_a_proxy_header_the_log_has_the_address_of_the_client() {
         assert_eq!(polled.is_ok(), is_valid);
         assert!(clinic.server.logged(event, 0).contains("192.0.2.7"));
     }
+}
+
+#[test]
+fn an_authority_can_have_an_old_and_a_new_key_each_with_its_list() {
+    let [old, new] = ["Clinic CA"; 2].map(Authority::root);
+    let clinic = pop3s(
+        &(old.pem() + &new.pem()),
+        &(old.list(&["a"]) + &new.list(&["b"])),
+    );
+    for (ca, revoked, valid) in [(&old, "a", "b"), (&new, "b", "a")] {
+        poll(&ca.issue(valid).client(), clinic.port).unwrap();
+        clinic.refuses(&ca.issue(revoked).client(), "revoked");
+    }
+    clinic.write("ca.crl", old.list(&[]));
+    assert!(prints(
+        &clinic.server,
+        "config check",
+        "no list of Clinic CA"
+    ));
+    clinic.reload();
+    assert!(poll(&new.issue("a").client(), clinic.port).is_err());
+}
+
+#[test]
+fn a_bad_list_at_the_start_closes_only_its_listener_until_a_reload() {
+    let ca = Authority::root("Clinic CA");
+    let (clinic, client) = (pop3s(&ca.pem(), ""), ca.issue("bob").client());
+    assert!(poll(&client, clinic.port).is_err());
+    poll(&client, clinic.server.port(Port::Pop3s)).unwrap();
+    prints(&clinic.server, "status", "BEGIN X509 CRL");
+    clinic.write("ca.crl", ca.list(&[]));
+    clinic.reload();
+    poll(&client, clinic.port).unwrap();
+    assert!(
+        !clinic
+            .server
+            .command(&["status"], "")
+            .text()
+            .contains("ca.crl")
+    );
 }

@@ -187,3 +187,16 @@ fn a_relay_that_does_not_prove_its_name_gets_no_certificate() {
     prints(&sender, CHECK, "not from an authority");
     assert!(!relay.server.logged("net.tls.failed", 0).contains("revoked"));
 }
+
+#[test]
+fn with_a_bad_certificate_at_the_start_mail_waits() {
+    let ca = Authority::root("Relay CA");
+    let relay = relay(&ca);
+    let sender = relay.sender(&ca.issue("bad").with_version_1(), relay.port, "");
+    send(&sender, "far.example", "");
+    is_deferred(&sender, "the client certificate is not usable");
+    assert!(!prints(&sender, CHECK, "client certificate failed"));
+    ca.issue("new").write(relay.files.path(), "own");
+    sender.administer(&["certificate", "reload"], "");
+    assert!(prints(&sender, CHECK, "client certificate accepted"));
+}
