@@ -188,6 +188,9 @@ pub struct RenamedDomain {
     /// The settings in which the new domain differs from the old one, since it existed before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<String>,
+    /// Whether its users need their new addresses in LDAP.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ldap: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

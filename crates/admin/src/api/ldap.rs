@@ -11,7 +11,7 @@ use super::{Endpoint, List, accounts, domains_of};
 pub const CHECK: Endpoint<(), Json<LdapQuestion>, List<LdapServerAnswer>> =
     Endpoint::post("/v1/ldap/check", Scope::AccountsWrite)
         .summary("Searches each LDAP server of a domain for an address.")
-        .audited("searched LDAP for {0}")
+        .audited("searched LDAP")
         .domains_in(|question| domains_of([&question.address]));
 
 pub const IMPORT: Endpoint<Domain, Json<LdapImport>, Json<LdapImportReport>> =

@@ -130,6 +130,7 @@ async fn rename(api: Api, call: Call<Domain, Json<Renaming>>) -> ApiResult<Json<
     Ok(Json(RenamedDomain {
         accounts: renamed.moved.accounts,
         aliases: renamed.moved.aliases,
+        ldap: renamed.has_ldap,
         conflicts: renamed.conflicts.into_iter().map(str::to_owned).collect(),
     }))
 }

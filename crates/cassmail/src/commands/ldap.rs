@@ -63,6 +63,7 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         report.unchanged
     ));
     for (what, addresses) in [
+        (&*format!("{would}converted"), &report.converted),
         ("keeps its local password", &report.local),
         ("no longer in LDAP", &report.missing),
     ] {
@@ -76,6 +77,9 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         }
     }
     match report.failed.len() {
+        0 if report.unchanged == 0 && !report.missing.is_empty() => Err(Failure::failed(anyhow!(
+            "none of the earlier users was found; check base and filter of [[login.ldap]]"
+        ))),
         0 => Ok(()),
         failed => Err(Failure::failed(anyhow!(
             "{} cannot be imported",

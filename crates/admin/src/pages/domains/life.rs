@@ -123,6 +123,9 @@ pub(super) async fn rename(Path(name): Path<String>, sent: Submission) -> Outcom
             done.conflicts.join("; ")
         );
     }
+    if done.ldap {
+        sentence += " Logins need the new addresses in LDAP.";
+    }
     go_to(domain_path(&new.to), sentence)
 }
 

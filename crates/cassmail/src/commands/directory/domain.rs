@@ -208,6 +208,12 @@ async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
             moved.conflicts.join(", ")
         ));
     }
+    if moved.ldap {
+        print::remark(format!(
+            "warning: logins need the new addresses in LDAP; to list those that are missing: \
+             cassmail ldap import {new} --check"
+        ));
+    }
     if mta_sts::has_policy(client, old).await {
         mta_sts::warn_of_renaming(old, &new);
     }

@@ -32,6 +32,8 @@ pub struct RenamedDomain {
     pub moved: AddressCounts,
     /// The settings in which the new domain differs from the old one, since it existed before.
     pub conflicts: Vec<&'static str>,
+    /// Whether its users need their new addresses in LDAP.
+    pub has_ldap: bool,
 }
 
 /// Accounts.
@@ -152,7 +154,11 @@ impl Administration {
             accounts: moved.accounts + late.accounts,
             aliases: moved.aliases + late.aliases,
         };
-        Ok(RenamedDomain { moved, conflicts })
+        Ok(RenamedDomain {
+            moved,
+            conflicts,
+            has_ldap: self.ldap.directory(&new).is_some(),
+        })
     }
 
     /// Gives all entries that name an address in the old domain that address in the new one.

@@ -38,7 +38,9 @@ impl Administration {
                 // One damaged trash must not hide the state of all accounts.
                 found.trash = match self.count_trash(id, max_trashed).await {
                     Err(error) if error.kind() == ErrorKind::Corrupt => {
-                        tracing::warn!(event = event::STORE_OPERATION_FAILED, user = %address, %error);
+                        tracing::warn!(
+                            event = event::STORE_OPERATION_FAILED, user = %address, %error
+                        );
                         None
                     }
                     counted => Some(counted?),
