@@ -237,6 +237,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "config",
             "telemetry",
             "transcript",
+            "ldap",
         ],
         &["axum"],
     ),

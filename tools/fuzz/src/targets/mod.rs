@@ -9,6 +9,7 @@ mod dots;
 mod embedded_records;
 mod headers;
 mod inbound;
+mod ldap_messages;
 mod line_repairs;
 mod lines;
 mod lmtp;
@@ -51,7 +52,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 34] = [
+pub const TARGETS: [Target; 35] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -68,6 +69,7 @@ pub const TARGETS: [Target; 34] = [
     plain_text::TARGET,
     proxy_header::TARGET,
     certificates::TARGET,
+    ldap_messages::TARGET,
     dots::TARGET,
     lines::TARGET,
     addresses::TARGET,
