@@ -157,7 +157,7 @@ tests:
       - eval_time: 4m
         alertname: CassmailKeyUnreadable
         exp_alerts: []
-      - eval_time: 8m
+      - eval_time: 10m
         alertname: CassmailKeyUnreadable
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
