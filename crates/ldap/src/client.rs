@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Secret};
@@ -30,7 +29,7 @@ pub struct LdapClient {
     /// The server.
     pub url: LdapUrl,
     /// None for anonymous searches.
-    pub login: Option<Arc<ServiceLogin>>,
+    pub login: Option<ServiceLogin>,
     /// Where its users are.
     pub search: UserSearch,
     /// How it is reached.
@@ -92,7 +91,7 @@ impl LdapClient {
         let mut connection = self.transport.open(&self.url).await?;
         if let Some(login) = &self.login {
             login
-                .bind(&mut connection.ldap, self.transport.clock.now())
+                .bind(&mut connection.ldap, &*self.transport.clock)
                 .await?;
         }
         Ok(connection)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cassmail_mail::Clock as _;
 use cassmail_service::{LdapAnswer, LdapError, WRONG_PASSWORD};
 
 use crate::messages::{BIND, BOB, SEARCH_DONE, accepted_login, entry, entry_with, listing, result};
@@ -122,7 +123,11 @@ async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
 #[tokio::test]
 async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
     let (server, mut sent_at) = (ScriptedServer::in_clear().await, Vec::new());
-    for minute in 0..71 {
+    let to_full_hour = 3600 - server.clock.wall().as_secs() % 3600;
+    server
+        .clock
+        .advance(Duration::from_secs(to_full_hour) + Duration::from_mins(40));
+    for minute in 40..240 {
         let (answer, sent) = server
             .check(PASSWORD, &[result(1, BIND, 49, "data 52e")])
             .await;
@@ -130,7 +135,7 @@ async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
         sent_at.extend(sent.contains(SERVICE_PASSWORD).then_some(minute));
         server.clock.advance(Duration::from_mins(1));
     }
-    assert_eq!(sent_at, [0, 1, 36]);
+    assert_eq!(sent_at, [40, 41, 120, 180]);
     for _ in 0..2 {
         server.find(&accepted_login()).await.unwrap();
     }

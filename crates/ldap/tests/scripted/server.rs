@@ -56,10 +56,9 @@ impl ScriptedServer {
         let nobody = Authorities::Fingerprint([0; 32]);
         let client = LdapClient {
             url: format!("ldap://{host}:{port}").parse().unwrap(),
-            login: Some(Arc::new(ServiceLogin::new(
-                "cn=cassmail".to_owned(),
-                || Ok(Secret::new(SERVICE_PASSWORD.to_owned())),
-            ))),
+            login: Some(ServiceLogin::new("cn=cassmail".to_owned(), || {
+                Ok(Secret::new(SERVICE_PASSWORD.to_owned()))
+            })),
             search: UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
             transport: Transport {
                 resolver: Arc::new(resolver.unwrap()),

@@ -47,12 +47,13 @@ pub(super) fn directories(settings: &Settings, clock: &ProcessClock) -> Outcome<
 fn directory(ldap: &Ldap, transport: &Transport) -> Result<LdapOptions, String> {
     let search = UserSearch::new(&ldap.base, &ldap.address_attribute, &ldap.filter)?;
     let login = ldap.bind_dn.clone().zip(ldap.password_file.clone());
-    let login = login.map(|(dn, file)| Arc::new(ServiceLogin::new(dn, move || password(&file))));
     let mut servers: Vec<Arc<dyn LdapServer>> = Vec::new();
     for url in &ldap.urls {
         servers.push(Arc::new(LdapClient {
             url: url.parse().map_err(|error| format!("urls: {error}"))?,
-            login: login.clone(),
+            login: login
+                .clone()
+                .map(|(dn, file)| ServiceLogin::new(dn, move || password(&file))),
             search: search.clone(),
             transport: transport.clone(),
         }));
