@@ -10,7 +10,7 @@ use rustls::server::danger::ClientCertVerifier;
 use super::certificates::read;
 use super::client_verifier::ClientVerifier;
 use super::error::{TlsError, unsuitable};
-use super::outline::Outline;
+use super::outline::{Outline, public_key};
 use super::pem::{CHAIN, LIST, parse_chain};
 use super::revocation_list::RevocationList;
 use super::summary::{CertificateSummary, common_name};
@@ -49,7 +49,7 @@ impl ClientAuthorities {
         if let Some(file) = list_file {
             lists = RevocationList::parse_all(file, &read(LIST, file)?)?;
             without_list =
-                match_lists(&certificates, &lists).map_err(|text| unsuitable(file, text))?;
+                match_lists(&certificates, &mut lists).map_err(|text| unsuitable(file, text))?;
         }
         let verifier = ClientVerifier::new(roots, &lists)
             .map_err(|error| unsuitable(file, error.to_string()))?;
@@ -61,14 +61,12 @@ impl ClientAuthorities {
         })
     }
 
-    /// The name of an authority of which `new` has only older lists. They may lack revocations.
+    /// The name of an authority of which `new` has an older list. That may lack revocations.
     pub fn outdated_in(&self, new: &Self) -> Option<&str> {
         let is_newer = |own: &&RevocationList| {
-            let of_issuer = new.lists.iter().filter(|list| list.issuer == own.issuer);
-            of_issuer
-                .map(|list| list.this_update)
-                .max()
-                .is_some_and(|time| time < own.this_update)
+            new.lists
+                .iter()
+                .any(|list| list.is_version_of(own) && list.this_update < own.this_update)
         };
         self.lists
             .iter()
@@ -82,42 +80,44 @@ impl ClientAuthorities {
 /// and for two lists that may be of one key, since the older one would admit revoked clients.
 fn match_lists(
     authorities: &[CertificateDer<'_>],
-    lists: &[RevocationList],
+    lists: &mut [RevocationList],
 ) -> Result<Vec<String>, String> {
     let all = || {
         authorities
             .iter()
             .filter_map(|der| Some((der, Outline::of(der)?)))
     };
-    // For each list, its issuer's name, and the certificates whose key has signed it.
-    let mut signed: Vec<(&[u8], Vec<_>)> = Vec::new();
-    for list in lists {
-        let (name, issuer) = (&list.name, &list.issuer[..]);
-        let named = || {
-            all()
-                .filter(|(_, one)| one.subject == issuer)
-                .map(|(der, _)| der)
-        };
-        let own = (
-            issuer,
-            named()
-                .filter(|der| list.is_signed_by(der))
-                .collect::<Vec<_>>(),
-        );
-        if own.1.is_empty() && named().next().is_some() {
+    for list in &mut *lists {
+        let named = || all().filter(|(_, one)| one.subject == list.issuer);
+        let signer = named().find(|(der, _)| list.is_signed_by(der));
+        if signer.is_none() && named().next().is_some() {
+            let name = &list.name;
             return Err(format!(
                 "the list of {name} is not signed by the key of that authority in client_ca, or \
                  not with SHA-256 or better"
             ));
         }
-        if signed.contains(&own) {
-            return Err(format!("it has two lists of {name}; keep only the newest"));
+        list.signer = signer
+            .and_then(|(der, _)| public_key(der))
+            .map(<[u8]>::to_vec);
+    }
+    for (index, list) in lists.iter().enumerate() {
+        if lists
+            .iter()
+            .take(index)
+            .any(|other| other.is_version_of(list))
+        {
+            return Err(format!(
+                "it has two lists of {}; keep only the newest",
+                list.name
+            ));
         }
-        signed.push(own);
     }
     let mut without_list = Vec::new();
     for (der, Outline { subject, .. }) in all() {
-        let has_list = signed.iter().any(|(_, signers)| signers.contains(&der));
+        let has_list = lists
+            .iter()
+            .any(|list| list.issuer == subject && list.signer.as_deref() == public_key(der));
         if !has_list && !all().any(|(_, one)| one.issuer == subject && !one.is_self_signed()) {
             without_list.push(common_name(subject));
         }

@@ -24,6 +24,8 @@ pub struct RevocationList {
     pub next_update: u64,
     pub(super) this_update: u64,
     pub(super) issuer: Vec<u8>,
+    /// The public key that has signed it, if that is of an authority in `client_ca`.
+    pub(super) signer: Option<Vec<u8>>,
     pub(super) der: CertificateRevocationListDer<'static>,
 }
 
@@ -50,8 +52,14 @@ impl RevocationList {
             this_update: time(&field(&der, 3)?)?,
             next_update: time(&field(&der, 4)?)?,
             issuer: issuer.to_vec(),
+            signer: None,
             der,
         })
+    }
+
+    /// Whether two lists may be of the same key, so that the newer one replaces the other.
+    pub(super) fn is_version_of(&self, other: &Self) -> bool {
+        self.issuer == other.issuer && self.signer == other.signer
     }
 
     /// Whether the key of this certificate has signed the list, with a supported algorithm.

@@ -341,6 +341,11 @@ fn an_authority_can_have_an_old_and_a_new_key_each_with_its_list() {
         poll(&ca.issue(valid).client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue(revoked).client(), "revoked");
     }
+    clinic.write(
+        "ca.crl",
+        old.list(&[]) + &new.list_until(2001, &[]).pem().unwrap(),
+    );
+    assert!(!prints(&clinic.server, "certificate reload", "is older"));
     clinic.write("ca.crl", old.list(&[]));
     assert!(prints(
         &clinic.server,
