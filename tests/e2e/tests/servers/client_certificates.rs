@@ -55,7 +55,11 @@ fn postfix_relays_only_with_a_certificate_of_its_authority() {
             .hand_over(&from, "<ann@far.example>", text.as_bytes())
             .unwrap();
         STARTUP.until_contains("certificate", || server.answer(&["queue", "list"], ""));
-        let check = || server.answer(&["outbound", "check", "ann@far.example"], "");
+        let check = || {
+            server
+                .command(&["outbound", "check", "ann@far.example"], "")
+                .text()
+        };
         assert!(check().contains("client certificate failed"), "{}", check());
 
         ca.issue("here").write(folder.path(), "own");
