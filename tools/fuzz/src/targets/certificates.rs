@@ -11,7 +11,14 @@ pub(super) const TARGET: Target = Target {
     name: "certificates",
     about: "client certificates and revocation lists",
     run,
-    seeds: || vec![certificate(), list()],
+    seeds: || {
+        vec![
+            certificate(),
+            list(),
+            certificate().repeat(2),
+            list().repeat(2),
+        ]
+    },
     words: &[
         COMMON_NAME,
         TIME,

@@ -9,7 +9,7 @@ pub(super) const TARGET: Target = Target {
     name: "ldap-messages",
     about: "the limits for messages of LDAP servers",
     run,
-    seeds: || vec![ACCEPTED_BIND.to_vec(), ACCEPTED_BIND.repeat(3)],
+    seeds: || (1..=4).map(|count| ACCEPTED_BIND.repeat(count)).collect(),
     words: &[b"\x30\x80", b"\x30\x84\0\0\0\x02", b"\x04\xff", b"\xa0\0"],
 };
 
