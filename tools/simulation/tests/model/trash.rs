@@ -295,3 +295,25 @@ async fn a_node_whose_clock_stays_ahead_purges_nothing_early() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_copy_that_is_removed_after_its_write_has_failed_reaches_the_other_data_center() {
+    let mut site = Site::new().await;
+    let (model, receiver) = (&site.cluster.model, site.cluster.server(0).await);
+    let ben = receiver.account("ben").await;
+    model.cut(1);
+    site.cluster.pass(MINUTE).await;
+    receiver
+        .client
+        .inject(Fault::new(Failure::TimedOut).table("mbox"));
+    receiver
+        .client
+        .inject(Fault::new(Failure::Unavailable).statement(Cql::ReadSlot));
+    site.ids = vec![receiver.deliver(&[site.ann, ben], 2_000).await];
+    site.trash(0, 1).await.unwrap();
+    receiver.client.calm();
+    model.calm();
+    site.cluster.pass(MINUTE * 5).await;
+    model.cut(1);
+    assert_eq!(site.read(1).await.unwrap(), [2_000]);
+}
