@@ -54,7 +54,7 @@ pub(crate) fn entry(id: u8, dn: &str) -> Vec<u8> {
     entry_with(id, dn, &[])
 }
 
-/// The same with further attributes.
+/// An entry with Bob's address and further attributes.
 pub(crate) fn entry_with(id: u8, dn: &str, further: &[(&str, &str)]) -> Vec<u8> {
     let attribute = |(name, value): &(&str, &str)| {
         element(SEQUENCE, &[&string(name), &element(SET, &[&string(value)])])
