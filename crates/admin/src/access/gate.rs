@@ -126,15 +126,17 @@ impl Gate {
             parts,
             body,
         };
-        if definition.makes_calls {
+        let call = if definition.makes_calls {
             let api = Api {
                 own_calls: Some(Arc::new(self.own_calls(&request))),
                 ..self.api.clone()
             };
-            return operation.permit(&api, &request)?.work.await;
-        }
-        let call = operation.permit(&self.api, &request)?;
-        if definition.is_streamed || definition.changes_nothing {
+            operation.permit(&api, &request)?
+        } else {
+            operation.permit(&self.api, &request)?
+        };
+        let only_makes_calls = definition.makes_calls && definition.audit_phrase.is_none();
+        if only_makes_calls || definition.is_streamed || definition.changes_nothing {
             return call.work.await;
         }
         if definition.records_reader || has_private_parameter(&definition, &request.parts) {

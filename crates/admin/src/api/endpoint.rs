@@ -47,7 +47,8 @@ pub(crate) struct Definition {
     pub(crate) records_reader: bool,
     /// A parameter with which it shows mail: the audit log then has the reader.
     pub(crate) private_parameter: Option<&'static str>,
-    /// Whether its handler works by other calls, as the same login. The audit log gets those.
+    /// Whether its handler works by other calls, as the same login. The audit log gets those, and
+    /// the call itself only if it has a phrase.
     pub(crate) makes_calls: bool,
     /// Whether it answers with a result for each address. The audit log gets those that failed.
     pub(crate) records_failures: bool,

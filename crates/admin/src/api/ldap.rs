@@ -18,6 +18,7 @@ pub const IMPORT: Endpoint<Domain, Json<LdapImport>, Json<LdapImportReport>> =
     Endpoint::post("/v1/domains/{name}/ldap/import", Scope::AccountsWrite)
         .summary("Creates accounts for the users in LDAP. It removes and disables nothing.")
         .audited("imported the users of {0} from LDAP")
+        .makes_calls()
         .domain_in_path();
 
 pub const SET_SOURCE: Endpoint<Address, Json<PasswordSourceChange>, ()> = Endpoint::put(

@@ -173,14 +173,14 @@ fn options_of(file: &ImportFile, access: &DomainAccess) -> ApiResult<ImportOptio
     })
 }
 
-fn problem_of(error: ClientError) -> Problem {
+pub(super) fn problem_of(error: ClientError) -> Problem {
     match error {
         ClientError::Refused(problem) => problem,
         other => internal(&other.to_string()),
     }
 }
 
-fn internal(reason: &str) -> Problem {
+pub(super) fn internal(reason: &str) -> Problem {
     Problem::new(
         StatusCode::INTERNAL_SERVER_ERROR,
         format!("internal error: {reason}"),

@@ -5,15 +5,22 @@ use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain, Secret};
 use cassmail_service::LdapAnswer;
 use cassmail_service::administration::accounts::LdapImportOutcome as Outcome;
-use cassmail_store::directory::DomainAccess;
+use cassmail_store::directory::{DomainAccess, LDAP_MARKER};
+use futures_util::future::join_all;
 
+use super::file_imports::{internal, problem_of};
 use super::{Api, ApiResult, Call, Routes};
+use crate::api::accounts::{ADD, NewAccount};
 use crate::api::ldap::{
     CHECK, IMPORT, LdapImport, LdapImportNote, LdapImportReport, LdapQuestion, LdapServerAnswer,
     PasswordSourceChange, SET_SOURCE,
 };
 use crate::api::{List, field};
+use crate::client::Client;
 use crate::problem::Problem;
+
+/// A conversion searches LDAP, and has to leave connections for logins.
+const MAX_CONCURRENT_CHANGES: usize = 8;
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -41,7 +48,7 @@ async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<L
             ..LdapServerAnswer::default()
         };
         match answer {
-            Ok(LdapAnswer::Found(dn)) => one.found = Some(dn),
+            Ok(LdapAnswer::Found(user)) => one.found = Some(user.dn),
             Ok(LdapAnswer::Refused(reason)) => one.refused = Some(reason.to_owned()),
             Err(error) => one.failed = Some(error.to_string()),
         }
@@ -51,17 +58,27 @@ async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<L
 }
 
 async fn import(
-    mut api: Api,
+    api: Api,
     call: Call<Domain, Json<LdapImport>>,
 ) -> ApiResult<Json<LdapImportReport>> {
-    if call.input.check {
-        api.administration = api.administration.for_checks();
+    let calls = api
+        .own_calls
+        .ok_or_else(|| internal("imports cannot make calls"))?;
+    let checks = api.administration.for_checks();
+    let mut plan = checks
+        .import_from_ldap(&call.at, call.input.convert)
+        .await?;
+    if !call.input.check {
+        for some in plan.chunks_mut(MAX_CONCURRENT_CHANGES) {
+            let changes = some.iter_mut().map(|step| apply(&calls.client, step));
+            join_all(changes)
+                .await
+                .into_iter()
+                .collect::<ApiResult<()>>()?;
+        }
     }
     let mut report = LdapImportReport::default();
-    let imported = api
-        .administration
-        .import_from_ldap(&call.at, call.input.convert);
-    for (address, outcome) in imported.await? {
+    for (address, outcome) in plan {
         match outcome {
             Outcome::Created => report.created.push(address),
             Outcome::Converted => report.converted.push(address),
@@ -73,6 +90,37 @@ async fn import(
         }
     }
     Ok(Json(report))
+}
+
+/// Makes a planned change by a call of its own, so that the audit log names the account first.
+async fn apply(client: &Client, (address, outcome): &mut (String, Outcome)) -> ApiResult<()> {
+    let done = match outcome {
+        Outcome::Created => {
+            let new = NewAccount {
+                address: address.clone(),
+                password: None,
+                password_hash: Some(LDAP_MARKER.to_owned()),
+                state: None,
+                quota: None,
+                logins_disabled: false,
+                awaits_import: false,
+            };
+            client.ask(&ADD, [], Json(new)).await
+        }
+        Outcome::Converted => {
+            let new = PasswordSourceChange {
+                ldap: true,
+                password: None,
+            };
+            client.ask(&SET_SOURCE, [address.as_str()], Json(new)).await
+        }
+        _ => Ok(()),
+    };
+    match done.map_err(problem_of) {
+        Err(refusal) if refusal.status < 500 => *outcome = Outcome::Failed(refusal.detail),
+        done => done?,
+    }
+    Ok(())
 }
 
 async fn set_source(api: Api, call: Call<Address, Json<PasswordSourceChange>>) -> ApiResult<()> {

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use cassmail_faulty_store::{At, InjectedFault, Verb};
 use cassmail_mail::{Address, Secret};
-use cassmail_service::{LdapAnswer, LdapFuture, LdapOptions, LdapServer};
+use cassmail_service::{LdapAnswer, LdapFuture, LdapOptions, LdapServer, LdapUser};
+use cassmail_store::{ErrorKind, Reason};
 use serde_json::json;
 
 use crate::test_api::{FakeStoreControl, TestApi};
@@ -11,35 +13,48 @@ use crate::test_api::{FakeStoreControl, TestApi};
 const BOB: &str = "/v1/accounts/bob%40here.example";
 const IMPORT: &str = "/v1/domains/here.example/ldap/import";
 
-/// Has Bob, and accepts each password.
+/// Has these addresses, and accepts each password.
 #[derive(Debug)]
-struct OnlyBob;
+struct Users(Vec<String>);
 
-impl LdapServer for OnlyBob {
+impl LdapServer for Users {
     fn url(&self) -> &'static str {
         "ldaps://dc1"
     }
 
     fn check<'a>(&'a self, _: &'a Address, _: Option<&'a Secret>) -> LdapFuture<'a, LdapAnswer> {
-        Box::pin(async { Ok(LdapAnswer::Found("cn=bob".to_owned())) })
+        Box::pin(async { Ok(LdapAnswer::Found(entry(&self.0[0]))) })
     }
 
-    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
-        Box::pin(async { Ok(vec![vec!["bob@here.example".to_owned()]]) })
+    fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
+        Box::pin(async { Ok(self.0.iter().map(|one| entry(one)).collect()) })
     }
 }
 
-/// A server that has imported Bob.
-pub(crate) async fn with_ldap() -> TestApi {
+fn entry(address: &str) -> LdapUser {
+    LdapUser {
+        dn: "cn=bob".to_owned(),
+        id: None,
+        addresses: vec![address.to_owned()],
+    }
+}
+
+async fn with_users(addresses: Vec<String>) -> TestApi {
     let directory = LdapOptions {
         domains: vec!["here.example".parse().unwrap()],
-        servers: vec![Arc::new(OnlyBob)],
+        servers: vec![Arc::new(Users(addresses))],
     };
     let api = TestApi::with_store_control(FakeStoreControl {
         ldap: vec![directory],
         ..FakeStoreControl::default()
     });
     api.domain("here.example").await;
+    api
+}
+
+/// A server that has imported Bob.
+pub(crate) async fn with_ldap() -> TestApi {
+    let api = with_users(vec!["bob@here.example".to_owned()]).await;
     for options in [json!({ "check": true }), json!({})] {
         assert_eq!(
             api.post(IMPORT, &options).await.json()["created"],
@@ -99,4 +114,46 @@ async fn a_customer_searches_only_their_own_directory_and_tries_no_password() {
         audit.contains("ldap/check") && !audit.contains("of windows"),
         "{audit}"
     );
+}
+
+#[tokio::test]
+async fn the_audit_log_names_the_accounts_of_a_large_import() {
+    let all: Vec<_> = (0..2500).map(|n| format!("u{n:04}@here.example")).collect();
+    let api = with_users(all.clone()).await;
+    api.plain_accounts(all[1..].to_vec()).await;
+    for check in [true, false] {
+        let options = json!({ "convert": true, "check": check });
+        assert_eq!(
+            api.post(IMPORT, &options).await.json()["converted"],
+            json!(all[1..])
+        );
+    }
+    for address in [&all[1], &all[2499]] {
+        let log = api
+            .get(&format!("/v1/audit?resource={address}"))
+            .await
+            .json();
+        assert_eq!(log.as_array().unwrap().len(), 1, "{log}");
+        assert_eq!(log[0]["status"], 204);
+    }
+}
+
+#[tokio::test]
+async fn the_audit_log_names_what_an_import_has_created_before_it_broke_off() {
+    let all: Vec<_> = (0..40).map(|n| format!("u{n}@here.example")).collect();
+    let api = with_users(all.clone()).await;
+    api.script.restart();
+    let gone = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
+    api.script.fail(At::Nth(Verb::CreateAccount, 12), gone);
+    api.post(IMPORT, &json!({})).await.problem(503);
+    let log = api.get("/v1/audit?limit=100").await.text;
+    assert!(log.contains("from LDAP") && log.contains(&all[0]), "{log}");
+    for address in all {
+        let exists = api.get(&format!("/v1/accounts/{address}")).await.status == 200;
+        assert_eq!(
+            log.contains(&format!("created the account {address}\"")),
+            exists,
+            "{log}"
+        );
+    }
 }
