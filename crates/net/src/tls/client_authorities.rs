@@ -26,12 +26,32 @@ pub struct ClientAuthorities {
     /// The names of the authorities whose clients are refused for lack of a list.
     pub without_list: Vec<String>,
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
+    certificates: Vec<CertificateDer<'static>>,
 }
 
 impl ClientAuthorities {
     /// Reads the file of the authorities, and that of their lists. Blocks while it does.
     pub fn read(file: &Path, list_file: Option<&Path>) -> Result<Self, TlsError> {
-        let certificates = parse_chain((file, &read(CHAIN, file)?))?;
+        let certificates = read_authorities(file)?;
+        Self::new(file, certificates, list_file.map(read_lists).transpose()?)
+    }
+
+    /// Reads only one of the two files again, and keeps the content of the other. None if neither
+    /// is usable that way. Blocks while it reads.
+    pub fn read_either(&self, file: &Path, list_file: &Path) -> Option<Self> {
+        let with = |certificates, lists| Self::new(file, certificates, Some(lists)).ok();
+        read_authorities(file)
+            .ok()
+            .and_then(|new| with(new, (list_file, self.lists.clone())))
+            .or_else(|| with(self.certificates.clone(), read_lists(list_file).ok()?))
+            .filter(|new| self.outdated_in(new).is_none())
+    }
+
+    fn new(
+        file: &Path,
+        certificates: Vec<CertificateDer<'static>>,
+        list_file: Option<(&Path, Vec<RevocationList>)>,
+    ) -> Result<Self, TlsError> {
         let (mut roots, mut authorities) = (RootCertStore::empty(), Vec::new());
         for certificate in &certificates {
             let added = roots.add(certificate.clone()).ok();
@@ -46,8 +66,8 @@ impl ClientAuthorities {
             authorities.push(summary);
         }
         let (mut lists, mut without_list) = (Vec::new(), Vec::new());
-        if let Some(file) = list_file {
-            lists = RevocationList::parse_all(file, &read(LIST, file)?)?;
+        if let Some((file, content)) = list_file {
+            lists = content;
             without_list =
                 match_lists(&certificates, &mut lists).map_err(|text| unsuitable(file, text))?;
         }
@@ -58,6 +78,7 @@ impl ClientAuthorities {
             lists,
             without_list,
             verifier: Arc::new(verifier),
+            certificates,
         })
     }
 
@@ -73,6 +94,14 @@ impl ClientAuthorities {
             .find(is_newer)
             .map(|list| list.name.as_str())
     }
+}
+
+fn read_authorities(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    parse_chain((file, &read(CHAIN, file)?))
+}
+
+fn read_lists(file: &Path) -> Result<(&Path, Vec<RevocationList>), TlsError> {
+    Ok((file, RevocationList::parse_all(file, &read(LIST, file)?)?))
 }
 
 /// Returns the names of the authorities that have no list, except for the issuers of other

@@ -14,7 +14,7 @@ use super::provider::signature_algorithms;
 use super::summary::{common_name, fingerprint};
 
 /// The certificates that one authority has revoked.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RevocationList {
     /// The common name of the authority.
     pub name: String,

@@ -1,7 +1,8 @@
 //! Reloads the configuration on SIGHUP: some settings change at once, others need a restart.
 //!
-//! All or nothing: the file and all certificates are read and checked before anything changes. Open
-//! sessions keep the settings they began with.
+//! All or nothing: the file and the server's certificates are checked before anything changes. Only
+//! a bad file for client certificates holds back nothing else. Open sessions keep the settings they
+//! began with.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,7 +92,18 @@ impl Reloader {
     /// Reloads the configuration and logs the result.
     pub(crate) fn reload(&mut self) -> Result<ReloadResult, String> {
         match self.try_reload() {
-            Ok(Changes { now, later }) => {
+            Ok((Changes { now, later }, Some(error))) => {
+                let text = "reload failed in part, all but the bad files took effect";
+                tracing::error!(
+                    event = event::SERVICE_RELOADED,
+                    error,
+                    changed = now.join(" "),
+                    needs_restart = later.join(" "),
+                    "{text}"
+                );
+                Err(format!("{text}: {error}"))
+            }
+            Ok((Changes { now, later }, None)) => {
                 tracing::info!(
                     event = event::SERVICE_RELOADED,
                     changed = now.join(" "),
@@ -115,15 +127,12 @@ impl Reloader {
         }
     }
 
-    fn try_reload(&mut self) -> Outcome<Changes> {
+    /// Returns the changes, and what is wrong with files for client certificates.
+    fn try_reload(&mut self) -> Outcome<(Changes, Option<String>)> {
         let new = settings::load(&self.target)?;
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
-        let client_certificates = self
-            .reloadable
-            .client_certificates
-            .load_again(&self.started.settings)?;
         // New connections read these files by themselves, so a bad one must not stop a reload.
         if new.settings.store.kind == cassmail_config::StoreKind::Cassandra
             && let Err(failure) = wiring::cluster::configured_options(&new.settings, None)
@@ -158,9 +167,8 @@ impl Reloader {
         }
         let mut changes = self.changes(&new);
         let in_use = &self.reloadable.client_certificates;
-        changes
-            .now
-            .extend(in_use.replace(&client_certificates, &self.reloadable.metrics));
+        let (changed, error) = in_use.reload(&self.started.settings, &self.reloadable.metrics);
+        changes.now.extend(changed);
         let now = cassmail_net::ProcessClock::system().wall_micros();
         in_use.report(&self.reloadable.metrics, now);
         // A renewed certificate has the path of the previous one, but other names or another end.
@@ -177,7 +185,7 @@ impl Reloader {
             }
         }
         self.last = new;
-        Ok(changes)
+        Ok((changes, error))
     }
 
     /// Replaces the certificates. Does nothing if there was none at the start, since the open

@@ -13,7 +13,7 @@ use cassmail_telemetry::{Label as _, Metrics, event};
 use crate::exit::{Failure, Outcome};
 
 /// What the status calls them if they fail.
-const PART: &str = "A listener or smarthost with client certificates";
+const PART: &str = "A file for client certificates";
 
 /// The content of the files. Clones, listeners and the TLS client share it, so all see a reload.
 #[derive(Clone, Default)]
@@ -47,11 +47,8 @@ impl ClientCertificates {
     /// starting: until a reload, its listener refuses all clients, and mail for a smarthost waits.
     pub(crate) fn load_to_serve(settings: &Settings, metrics: &Metrics) -> Self {
         let (all, failures) = Self::read(settings);
-        if !failures.is_empty() {
-            let reasons: Vec<_> = failures.iter().map(Failure::reason).collect();
-            let error = reasons.join("; ") + "; then: cassmail certificate reload";
+        if let Some(error) = report_failures(&failures, metrics) {
             tracing::error!(event = event::SERVICE_ADVICE, error, "{PART} does not work");
-            metrics.failing_parts.set(PART, Some(error));
         }
         all
     }
@@ -84,36 +81,40 @@ impl ClientCertificates {
         (all, failures)
     }
 
-    /// Reads the files again for [`Self::replace`]; fails for a list older than that in use.
-    pub(crate) fn load_again(&self, settings: &Settings) -> Outcome<Self> {
-        let new = Self::load(settings)?;
-        for ((_, in_use), (listener, new)) in self.listeners.iter().zip(usable(&new.listeners)) {
-            if let Some(in_use) = in_use.load_full()
-                && let Some(name) = in_use.outdated_in(&new)
-            {
-                return Err(Failure::configuration(anyhow::anyhow!(
+    /// Reads the files of the same settings again, for the next handshakes. A bad file, or one with
+    /// an older list, keeps its last good content. Returns the settings whose files have changed,
+    /// and what is wrong with the bad ones.
+    pub(crate) fn reload(
+        &self,
+        settings: &Settings,
+        metrics: &Metrics,
+    ) -> (BTreeSet<String>, Option<String>) {
+        let before = self.entries();
+        let (new, mut failures) = Self::read(settings);
+        for ((listener, in_use), (_, new)) in self.listeners.iter().zip(&new.listeners) {
+            let (old, mut new) = (in_use.load_full(), new.load_full());
+            if let Some(name) = old.as_ref().and_then(|old| old.outdated_in(new.as_ref()?)) {
+                failures.push(Failure::configuration(anyhow::anyhow!(
                     "listener.{listener}.client_crl: the list of {name} is older than that in use, \
                      and may admit revoked clients; get the newest, or restart to use this one"
                 )));
+                new = None;
             }
-        }
-        Ok(new)
-    }
-
-    /// Uses `new`, which was loaded with the same settings, from the next handshake on. Returns the
-    /// settings whose files have changed.
-    pub(crate) fn replace(&self, new: &Self, metrics: &Metrics) -> BTreeSet<String> {
-        metrics.failing_parts.set(PART, None);
-        let (before, after) = (self.entries(), new.entries());
-        for ((_, in_use), (_, new)) in self.listeners.iter().zip(&new.listeners) {
-            in_use.store(new.load_full());
+            let partly_new = || {
+                let files = settings.listeners.iter().find(|it| it.name == *listener)?;
+                let (file, list_file) = files.client_ca.as_ref().zip(files.client_crl.as_ref())?;
+                old.as_ref()?.read_either(file, list_file).map(Arc::new)
+            };
+            in_use.store(new.or_else(partly_new).or(old));
         }
         for ((_, in_use), (_, new)) in self.smarthosts.iter().zip(&new.smarthosts) {
-            in_use.store(new.load_full());
+            in_use.store(new.load_full().or_else(|| in_use.load_full()));
         }
+        let after = self.entries();
         let both = before.iter().chain(&after);
         let changed = both.filter(|entry| before.contains(entry) != after.contains(entry));
-        changed.map(|entry| entry.setting.clone()).collect()
+        let changed = changed.map(|entry| entry.setting.clone()).collect();
+        (changed, report_failures(&failures, metrics))
     }
 
     /// The authorities of a listener; none if it has no `client_ca`.
@@ -215,6 +216,15 @@ impl ClientCertificates {
             tracing::warn!(event = event::SERVICE_ADVICE, "{advice}");
         }
     }
+}
+
+/// Shows the failures in the status, or clears it. Returns their text.
+fn report_failures(failures: &[Failure], metrics: &Metrics) -> Option<String> {
+    let reasons: Vec<_> = failures.iter().map(Failure::reason).collect();
+    let error =
+        (!reasons.is_empty()).then(|| reasons.join("; ") + "; then: cassmail certificate reload");
+    metrics.failing_parts.set(PART, error.clone());
+    error
 }
 
 fn usable<T>(all: &[(String, Arc<ArcSwapOption<T>>)]) -> impl Iterator<Item = (&str, Arc<T>)> {

@@ -3,7 +3,8 @@
 use std::io::{Result, Write as _};
 
 use cassmail_testbed::{
-    Authority, Configuration, DeviceClient, Maildrop, PASSWORD, Port, Wire, listens,
+    Authority, Configuration, DeviceClient, Maildrop, PASSWORD, Port, Wire, free_port, listens,
+    write_certificate,
 };
 use rcgen::ExtendedKeyUsagePurpose::ServerAuth;
 use rcgen::date_time_ymd;
@@ -229,13 +230,13 @@ fn the_root_of_an_intermediate_authority_needs_no_list() {
 }
 
 #[test]
-fn a_bad_file_fails_the_reload_and_the_former_files_stay() {
+fn a_bad_file_fails_the_reload_and_keeps_its_last_good_content() {
     let ca = Authority::root("Clinic CA");
     let (pem, list) = (ca.pem(), ca.list(&[]));
     let clinic = pop3s(&pem, &ca.list(&["stolen"]));
     let [of_client, _] = ca.issue("bob").write(clinic.files.path(), "bob");
     let of_namesake = Authority::root("Clinic CA").list(&[]);
-    let cases: [(_, Vec<u8>, _); 10] = [
+    let cases: [(_, Vec<u8>, _); 9] = [
         (
             "ca.crl",
             ca.list_until(2001, &[]).der().to_vec(),
@@ -257,17 +258,62 @@ fn a_bad_file_fails_the_reload_and_the_former_files_stay() {
         ),
         ("ca.crl", list.repeat(2).into(), "two lists of Clinic CA"),
         ("ca.crl", of_namesake.into(), "not signed by the key"),
-        // Only the key of the server is bad now.
-        ("ca.crl", list.clone().into(), "BEGIN PRIVATE KEY"),
     ];
-    std::fs::write(clinic.server.folder().join("key.pem"), "").unwrap();
     for (file, content, words) in cases {
         clinic.write("ca.pem", &pem);
-        clinic.write("ca.crl", &list);
+        clinic.write("ca.crl", ca.list(&["stolen"]));
         clinic.write(file, content);
         assert!(!prints(&clinic.server, "certificate reload", words));
         poll(&ca.issue("bob").client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue("stolen").client(), "revoked");
+    }
+}
+
+#[test]
+fn a_bad_list_holds_back_neither_other_lists_nor_the_certificate_of_the_server() {
+    let (ca, files) = (Authority::root("Clinic CA"), tempfile::tempdir().unwrap());
+    let write = |file, text: &str| std::fs::write(files.path().join(file), text).unwrap();
+    write("other.pem", &ca.pem());
+    write("other.crl", &ca.list(&["stolen"]));
+    let (port, folder) = (free_port(), files.path().display());
+    let lines = format!(
+        "role = 'pop3s'\n[[listener]]\nname = 'other'\nrole = 'pop3s'\n\
+         addresses = ['127.0.0.1:{port}']\n\
+         client_ca = '{folder}/other.pem'\nclient_crl = '{folder}/other.crl'"
+    );
+    let clinic = Clinic::start(&Configuration::DEFAULT, &lines, &ca.pem(), &ca.list(&[]));
+    let (server, bob) = (&clinic.server, ca.issue("bob").client());
+    write("other.crl", "");
+    clinic.write("ca.crl", ca.list(&["bob"]));
+    assert!(!prints(server, "certificate reload", "other.crl"));
+    assert!(server.logged("service.reloaded", 0).contains("other.crl"));
+    prints(server, "status", "other.crl");
+    clinic.refuses(&bob, "revoked");
+    poll(&bob, port).unwrap();
+    assert!(poll(&ca.issue("stolen").client(), port).is_err());
+    let [chain, key] = ["certificate.pem", "key.pem"].map(|it| server.folder().join(it));
+    write_certificate(&["renewed.example"], &chain, &key);
+    assert!(!prints(server, "certificate reload", "other.crl"));
+    prints(server, "certificate list", "renewed.example");
+}
+
+#[test]
+fn one_file_of_a_listener_takes_effect_while_the_other_is_bad() {
+    let [ca, withdrawn] = ["Clinic CA", "Withdrawn"].map(Authority::root);
+    let lists = ca.list(&["stolen"]) + &withdrawn.list(&[]);
+    let clinic = pop3s(&(ca.pem() + &withdrawn.pem()), &lists);
+    let older = ca.list_until(2001, &[]).pem().unwrap();
+    for (authorities, lists, revoked) in [
+        (ca.pem(), String::new(), "stolen"),
+        (String::new(), older, "stolen"),
+        (String::new(), ca.list(&["lost"]), "lost"),
+    ] {
+        clinic.write("ca.pem", authorities);
+        clinic.write("ca.crl", lists);
+        assert!(!prints(&clinic.server, "certificate reload", "in part"));
+        poll(&ca.issue("bob").client(), clinic.port).unwrap();
+        clinic.refuses(&ca.issue(revoked).client(), "revoked");
+        clinic.refuses(&withdrawn.issue("bob").client(), "unknown_authority");
     }
 }
 
@@ -360,6 +406,8 @@ fn an_authority_can_have_an_old_and_a_new_key_each_with_its_list() {
 fn a_bad_list_at_the_start_closes_only_its_listener_until_a_reload() {
     let ca = Authority::root("Clinic CA");
     let (clinic, client) = (pop3s(&ca.pem(), ""), ca.issue("bob").client());
+    assert!(poll(&client, clinic.port).is_err());
+    assert!(!prints(&clinic.server, "certificate reload", "ca.crl"));
     assert!(poll(&client, clinic.port).is_err());
     poll(&client, clinic.server.port(Port::Pop3s)).unwrap();
     prints(&clinic.server, "status", "BEGIN X509 CRL");
