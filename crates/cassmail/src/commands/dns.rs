@@ -81,7 +81,7 @@ async fn route(client: &Client, address: &str, json: bool) -> Outcome {
     let route = call(client, &dns::SHOW_ROUTE, [address], &()).await?;
     if json {
         print_json(&route);
-        return Ok(());
+        return check_probes(&route.hosts);
     }
     if let Some(problem) = &route.problem {
         return Err(Failure::failed(anyhow::anyhow!("{address}: {problem}")));
@@ -96,7 +96,12 @@ async fn route(client: &Client, address: &str, json: bool) -> Outcome {
         let probed = prefixed("\tclient certificate ", host.client_certificate.as_ref());
         print::data(format!("{name}\t{address}\tTLS {tls}{policy}{probed}"));
     }
-    let mut probes = route.hosts.iter().flat_map(|host| &host.client_certificate);
+    check_probes(&route.hosts)
+}
+
+/// Fails if the test of a client certificate has failed.
+fn check_probes(hosts: &[dns::RouteHostInfo]) -> Outcome {
+    let mut probes = hosts.iter().flat_map(|host| &host.client_certificate);
     if probes.any(|result| result.starts_with("failed")) {
         return Err(Failure::failed(anyhow::anyhow!(
             "the test of the client certificate has failed"

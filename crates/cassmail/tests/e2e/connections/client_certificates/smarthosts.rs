@@ -196,7 +196,12 @@ fn with_a_bad_certificate_at_the_start_mail_waits() {
     send(&sender, "far.example", "");
     is_deferred(&sender, "the client certificate is not usable");
     assert!(!prints(&sender, CHECK, "client certificate failed"));
+    let as_json = format!("{CHECK} --json");
+    assert!(!prints(&sender, &as_json, "\"failed: "));
     ca.issue("new").write(relay.files.path(), "own");
     sender.administer(&["certificate", "reload"], "");
     assert!(prints(&sender, CHECK, "client certificate accepted"));
+    relay.write("own.pem", "");
+    assert!(!prints(&sender, "certificate reload", "own.pem"));
+    assert!(prints(&sender, &as_json, "\"accepted\""));
 }
