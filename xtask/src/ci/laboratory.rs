@@ -1,8 +1,11 @@
 //! Tries the commands of `cargo lab` that are rarely run by hand, so that they keep working.
 
-use anyhow::Result;
-use xtask::command::binary;
+use std::fs;
 
+use anyhow::Result;
+use xtask::command::{binary, command, root};
+
+use super::SIMULATION;
 use super::runner::TestRunner;
 use super::step::Step;
 
@@ -17,13 +20,28 @@ const BENCHMARKS: [&str; 6] = [
 ];
 
 /// Runs one command at a time, since each takes all processors.
-pub(super) fn run(runner: &TestRunner<'_>) -> Result<()> {
+pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {
     let bench = |name| lab(&["bench", name, "--quick", "--built"]);
     for name in BENCHMARKS {
         runner.run(bench(name)?)?;
     }
     runner.run(bench("crash")?.compiling())?;
-    runner.run(lab(&["simulate", "--planted"])?.compiling())?;
+    Ok(())
+}
+
+/// Plants the faults, in the processor time that other tests leave: simulated time does not mind.
+/// Each is a step, so that an interruption costs only one.
+pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
+    for patch in fs::read_dir(root().join(SIMULATION).join("planted"))? {
+        let mut planting = command("nice", &["-n", "19"]);
+        planting.arg(binary("lab")?.get_program());
+        planting
+            .args(["simulate", "--planted"])
+            .args(patch?.path().file_stem());
+        // Unlike the other builds, this one is repeated with a few changed lines.
+        planting.env_remove("CARGO_INCREMENTAL");
+        runner.run(Step::task(planting).compiling())?;
+    }
     Ok(())
 }
 

@@ -85,23 +85,33 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     let programs = Programs::build(runner)?;
     contract::check(&programs)?;
     clusters::install(runner)?;
-    let local = LocalTests::new(&programs, extent)?;
-    // Two lanes, since most tests wait more than they compute.
+    if extent == Extent::Ordinary {
+        return run_in_two_lanes(runner, &programs, extent);
+    }
+    thread::scope(|scope| {
+        let planted = scope.spawn(|| laboratory::plant_faults(runner));
+        run_in_two_lanes(runner, &programs, extent)?;
+        clusters::on_six_nodes(runner, &programs)?;
+        laboratory::benchmarks(runner)?;
+        planted.join().expect("a lane does not panic")
+    })
+}
+
+/// The tests with at most one node of Cassandra. Most of them wait more than they compute.
+fn run_in_two_lanes(runner: &TestRunner<'_>, programs: &Programs, extent: Extent) -> Result<()> {
+    let local = LocalTests::new(programs, extent)?;
     thread::scope(|scope| {
         let on_cassandra = scope.spawn(|| {
-            clusters::on_one_node(runner, &programs)?;
+            clusters::on_one_node(runner, programs)?;
+            if extent == Extent::Full {
+                clusters::with_released_versions(runner, programs)?;
+                clusters::with_ldap(runner, programs)?;
+            }
             local.run_remaining(runner)
         });
         local.run_remaining(runner)?;
         on_cassandra.join().expect("a lane does not panic")
-    })?;
-    if extent == Extent::Full {
-        clusters::with_released_versions(runner, &programs)?;
-        clusters::with_ldap(runner, &programs)?;
-        clusters::on_six_nodes(runner, &programs)?;
-        laboratory::run(runner)?;
-    }
-    Ok(())
+    })
 }
 
 /// Names what failed once more, since a long output may be cut to its end.

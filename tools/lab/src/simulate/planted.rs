@@ -22,8 +22,6 @@ pub(super) fn run(names: &[String], build: Build) -> Result<()> {
     let tree = root().join("target/planted");
     let mut missed = Vec::new();
     for patch in &patches {
-        // CI takes a program without such lines for one that hangs.
-        say(&format!("progress: {}", patch.name));
         copy_sources(&tree, &patch.changed_files(&root())?)?;
         let mut program = build.program_of(&tree)?;
         let printed = program.args(["--seeds", SEEDS, "--first"]).output()?.stdout;
