@@ -5,7 +5,9 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Secret};
-use cassmail_service::{LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, WRONG_PASSWORD};
+use cassmail_service::{
+    LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, LdapUser, WRONG_PASSWORD,
+};
 use futures_util::FutureExt as _;
 use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Ldap, Scope, SearchEntry};
@@ -13,7 +15,7 @@ use ldap3::{Ldap, Scope, SearchEntry};
 use crate::connection::{Connection, LdapUrl, Transport};
 use crate::results::{failed, lost, of_user_bind, printable, succeeded};
 use crate::service_login::ServiceLogin;
-use crate::users::{FLAGS, User, UserSearch, addresses_to_import};
+use crate::users::{FLAGS, User, UserSearch, users_to_import};
 
 /// Maximum time for a whole check, and for the login of an import.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -59,7 +61,7 @@ impl LdapServer for LdapClient {
         })
     }
 
-    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
+    fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
         self.guarded(
             LIST_TIMEOUT,
             Box::pin(async {
@@ -67,7 +69,7 @@ impl LdapServer for LdapClient {
                 let users = self.find(&mut connection.ldap, None).await?;
                 match users.iter().find(|user| user.hides_flags) {
                     Some(user) => Err(unreadable(FLAGS, user)),
-                    None => Ok(addresses_to_import(users)),
+                    None => Ok(users_to_import(users)),
                 }
             }),
         )
@@ -118,13 +120,13 @@ impl LdapClient {
                 _,
             ) => Ok(LdapAnswer::Refused(reason)),
             ([user], None) if user.hides_flags => Err(unreadable(FLAGS, user)),
-            ([user], None) => Ok(LdapAnswer::Found(printable(&user.dn))),
+            ([user], None) => Ok(LdapAnswer::Found(user.into())),
             // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
             ([_], Some("")) => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
             ([user], Some(password)) => {
                 *is_password_sent = true;
                 let reply = connection.ldap.simple_bind(&user.dn, password).await;
-                of_user_bind(&user.dn, &reply.map_err(lost)?)
+                of_user_bind(user.into(), &reply.map_err(lost)?)
             }
             // A disabled one counts, too: the mailbox and the app passwords may be a leaver's.
             ([one, other, ..], _) => {

@@ -17,5 +17,5 @@ mod users;
 pub use client::LdapClient;
 pub use connection::{LdapUrl, Transport};
 pub use framing::copy_messages;
-pub use service_login::ServiceLogin;
+pub use service_login::{SavedPassword, ServiceLogin};
 pub use users::UserSearch;

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use cassmail_service::{LdapAnswer, LdapError, LdapResult, WRONG_PASSWORD};
+use cassmail_service::{LdapAnswer, LdapError, LdapResult, LdapUser, WRONG_PASSWORD};
 use ldap3::LdapResult as Reply;
 
 const SUCCESS: u32 = 0;
@@ -29,17 +29,20 @@ const WINDOWS_REASONS: [(&str, &str); 8] = [
     ("data 775", "locked out in LDAP"),
 ];
 
-/// The meaning of the reply to a bind as the user with this DN.
-pub(crate) fn of_user_bind(dn: &str, reply: &Reply) -> LdapResult<LdapAnswer> {
+/// The meaning of the reply to a bind as this user.
+pub(crate) fn of_user_bind(user: LdapUser, reply: &Reply) -> LdapResult<LdapAnswer> {
     match reply.rc {
         INVALID_CREDENTIALS => Ok(LdapAnswer::Refused(
             windows_reason(reply).unwrap_or(WRONG_PASSWORD),
         )),
         // Some servers answer so for a locked entry, or one without a password.
-        CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | UNWILLING_TO_PERFORM => Err(
-            LdapError::Entry(printable(format!("the login of {dn} failed: {reply}"))),
-        ),
-        _ => succeeded("the login of a user", reply).map(|()| LdapAnswer::Found(printable(dn))),
+        CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | UNWILLING_TO_PERFORM => {
+            Err(LdapError::Entry(printable(format!(
+                "the login of {} failed: {reply}",
+                user.dn
+            ))))
+        }
+        _ => succeeded("the login of a user", reply).map(|()| LdapAnswer::Found(user)),
     }
 }
 

@@ -1,84 +1,96 @@
 //! Logs in as the entry that searches, without locking it out.
 //!
-//! Each login of a user needs this one. With a wrong password, Active Directory would lock the
+//! Each login of a user needs this one. With a mistyped password, Active Directory would lock the
 //! entry within seconds, and it would stay locked after the password is corrected.
 
-use cassmail_mail::{Clock, Secret};
+use std::time::{Duration, SystemTime};
+
+use cassmail_mail::{Clock, Moment, Secret};
 use cassmail_service::LdapResult;
 use ldap3::Ldap;
 use tokio::sync::Mutex;
 
 use crate::results::{failed, is_counted_by_windows, lost, succeeded};
 
-/// The pause after the first refusal: a new password may not have reached each server yet.
-const FIRST_PAUSE_SECONDS: u64 = 60;
-
-/// Later tries are at full hours, so that all nodes leave the same gap: by default, Active
-/// Directory forgets wrong passwords 30 minutes after the last one from anywhere.
-const HOUR_SECONDS: u64 = 3600;
+/// The pause after the first refusal: the directory may be about to get the new password.
+const FIRST_PAUSE: Duration = Duration::from_mins(2);
 
 /// The entry as which cassmail searches one server.
 pub struct ServiceLogin {
     dn: String,
-    read_password: Box<dyn Fn() -> Result<Secret, String> + Send + Sync>,
-    /// Locked during the bind, unless the password was accepted last time.
-    last: Mutex<Option<(Secret, Verdict)>>,
+    read_password: Box<dyn Fn() -> Result<SavedPassword, String> + Send + Sync>,
+    /// Locked during the bind, unless the password has been accepted.
+    known: Mutex<KnownPasswords>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Verdict {
-    Accepted,
-    /// With the time of the next try, in seconds since 1970.
-    Wrong(u64),
+/// The content of `password_file`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SavedPassword {
+    /// The password.
+    pub secret: Secret,
+    /// When the file was written. By saving it again, an administrator asks for another try.
+    pub saved_at: Option<SystemTime>,
+}
+
+#[derive(Default)]
+struct KnownPasswords {
+    /// It never has to wait: Active Directory does not count the two passwords before the current
+    /// one, nor binds as an entry that has been moved.
+    accepted: Option<Secret>,
+    /// With the time of the next try.
+    refused: Option<(SavedPassword, Moment)>,
 }
 
 impl ServiceLogin {
     /// The password is read for each connection, so that a new one needs no restart.
     pub fn new(
         dn: String,
-        read_password: impl Fn() -> Result<Secret, String> + Send + Sync + 'static,
+        read_password: impl Fn() -> Result<SavedPassword, String> + Send + Sync + 'static,
     ) -> Self {
         Self {
             dn,
             read_password: Box::new(read_password),
-            last: Mutex::default(),
+            known: Mutex::default(),
         }
     }
 
     pub(crate) async fn bind(&self, ldap: &mut Ldap, clock: &dyn Clock) -> LdapResult<()> {
-        let last = self.last.lock().await;
-        let (password, now) = (
-            (self.read_password)().map_err(failed)?,
-            clock.wall().as_secs(),
-        );
-        let known = last.as_ref().filter(|it| it.0 == password).map(|it| it.1);
-        let next_try = match known {
-            Some(Verdict::Wrong(at)) if now < at => {
+        let mut known = self.known.lock().await;
+        let password = (self.read_password)().map_err(failed)?;
+        if let Some((_, due)) = known.refused.as_mut().filter(|it| it.0 == password) {
+            if clock.now() < *due {
                 return Err(failed(format!(
-                    "bind_dn or password_file is wrong; to avoid a lockout, the next try is after \
-                     a new password in that file, a restart, or {} seconds",
-                    at - now
+                    "bind_dn or password_file is wrong; to avoid a lockout, the next try is when \
+                     that file is saved again, or in {} minutes",
+                    due.since(clock.now()).as_secs().div_ceil(60)
                 )));
             }
-            Some(Verdict::Wrong(_)) => (now + HOUR_SECONDS / 2).next_multiple_of(HOUR_SECONDS),
-            Some(Verdict::Accepted) | None => now + FIRST_PAUSE_SECONDS,
-        };
-        let held = (known != Some(Verdict::Accepted)).then_some(last);
-        let reply = ldap
-            .simple_bind(&self.dn, password.expose())
-            .await
-            .map_err(lost)?;
+            // The server may count this try although no answer comes.
+            *due = next_try(clock);
+        }
+        let held = (known.accepted.as_ref() != Some(&password.secret)).then_some(known);
+        let reply = ldap.simple_bind(&self.dn, password.secret.expose()).await;
+        let reply = reply.map_err(lost)?;
         let result = succeeded("the login with bind_dn and password_file", &reply);
-        let verdict = match result {
-            Ok(()) => Verdict::Accepted,
-            Err(_) if is_counted_by_windows(&reply) => Verdict::Wrong(next_try),
-            Err(_) => return result,
-        };
-        let mut last = match held {
-            Some(last) => last,
-            None => self.last.lock().await,
-        };
-        *last = Some((password, verdict));
+        if let Some(mut known) = held {
+            if result.is_ok() {
+                known.accepted = Some(password.secret.clone());
+            }
+            let due = match &known.refused {
+                Some((last, _)) if last.secret == password.secret => next_try(clock),
+                _ => clock.now().after(FIRST_PAUSE),
+            };
+            known.refused = is_counted_by_windows(&reply).then_some((password, due));
+        }
         result
     }
+}
+
+/// A full hour, so that all nodes leave the same gap: by default, Active Directory forgets wrong
+/// passwords 30 minutes after the last one from anywhere.
+fn next_try(clock: &dyn Clock) -> Moment {
+    const HOUR: u64 = 3600;
+    let now = clock.wall().as_secs();
+    let pause = (now + HOUR / 2).next_multiple_of(HOUR) - now;
+    clock.now().after(Duration::from_secs(pause))
 }

@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
-use cassmail_mail::{Address, UnixTime};
+use cassmail_mail::{Address, UnixTime, hex};
+use cassmail_service::LdapUser;
 use ldap3::{SearchEntry, ldap_escape, parse_filter};
 
-use crate::results::{DISABLED, EXPIRED};
+use crate::results::{DISABLED, EXPIRED, printable};
 
 /// The attribute of Active Directory with the flags of an account, and the flag of a disabled one.
 pub(crate) const FLAGS: &str = "userAccountControl";
@@ -17,6 +18,11 @@ const SECONDS_FROM_1601_TO_1970: i64 = 11_644_473_600;
 
 /// An attribute that each account of Active Directory has, and that all may read.
 const LOGON_NAME: &str = "sAMAccountName";
+
+/// The attributes that identify an entry: in Active Directory, and in OpenLDAP.
+const GUID: &str = "objectGUID";
+const UUID: &str = "entryUUID";
+const MAX_ID_LENGTH: usize = 36;
 
 /// Where and how users are searched.
 #[derive(Debug, Clone)]
@@ -76,9 +82,16 @@ impl UserSearch {
 
     /// The attributes that [`User::of`] reads.
     pub(crate) fn attributes(&self) -> Vec<String> {
-        [&self.address_attribute, FLAGS, EXPIRY, LOGON_NAME]
-            .map(str::to_owned)
-            .into()
+        [
+            &self.address_attribute,
+            FLAGS,
+            EXPIRY,
+            LOGON_NAME,
+            GUID,
+            UUID,
+        ]
+        .map(str::to_owned)
+        .into()
     }
 }
 
@@ -86,6 +99,7 @@ impl UserSearch {
 #[derive(Debug)]
 pub(crate) struct User {
     pub(crate) dn: String,
+    id: Option<String>,
     pub(crate) addresses: Vec<String>,
     /// Why it may not log in. A bind would say so, too, but app passwords need none.
     pub(crate) refusal: Option<&'static str>,
@@ -104,6 +118,12 @@ impl User {
         };
         let [flags, expiry] = [FLAGS, EXPIRY].map(|name| take(name)?.parse::<i64>().ok());
         let hides_flags = take(LOGON_NAME).is_some() && flags.is_none();
+        // `ldap3` takes a GUID for text if it happens to be UTF-8.
+        let mut binary = entry.bin_attrs.iter();
+        let binary = binary.find(|(name, _)| name.eq_ignore_ascii_case(GUID));
+        let text = take(GUID).or(take(UUID)).map(String::into_bytes);
+        let id = binary.map(|(_, values)| values.concat()).or(text);
+        let id = id.filter(|id| (1..=MAX_ID_LENGTH).contains(&id.len()));
         let now = (now.as_secs().cast_signed() + SECONDS_FROM_1601_TO_1970) * 10_000_000;
         let refusal = match (flags, expiry) {
             (Some(flags), _) if flags & DISABLED_FLAG != 0 => Some(DISABLED),
@@ -115,6 +135,7 @@ impl User {
         let addresses = addresses.map(|value| value.trim().to_owned()).collect();
         Self {
             dn: entry.dn,
+            id: id.as_deref().map(hex),
             addresses,
             refusal,
             hides_flags,
@@ -129,9 +150,18 @@ impl User {
     }
 }
 
-/// The addresses of each user who may log in. Of the others only those remain that such a user has,
-/// too: they open no mailbox.
-pub(crate) fn addresses_to_import(mut users: Vec<User>) -> Vec<Vec<String>> {
+impl From<&User> for LdapUser {
+    fn from(user: &User) -> Self {
+        Self {
+            dn: printable(&user.dn),
+            id: user.id.clone(),
+            addresses: user.addresses.clone(),
+        }
+    }
+}
+
+/// Users who may not log in keep only the addresses that others have, too: these open no mailbox.
+pub(crate) fn users_to_import(mut users: Vec<User>) -> Vec<LdapUser> {
     let allowed = users.iter().filter(|user| user.refusal.is_none());
     let in_use: HashSet<_> = allowed
         .flat_map(|user| &user.addresses)
@@ -141,7 +171,7 @@ pub(crate) fn addresses_to_import(mut users: Vec<User>) -> Vec<Vec<String>> {
         user.addresses
             .retain(|one| in_use.contains(&one.to_lowercase()));
     }
-    users.into_iter().map(|user| user.addresses).collect()
+    users.iter().map(LdapUser::from).collect()
 }
 
 #[cfg(test)]
@@ -195,6 +225,14 @@ mod tests {
             (EXPIRY, "133444736000000000", Some(EXPIRED)),
         ] {
             assert_eq!(user(name, value).refusal, refusal, "{name} {value}");
+        }
+    }
+
+    #[test]
+    fn an_id_that_looks_like_text_is_no_address() {
+        for user in [user(GUID, "a@b"), user(UUID, "a@b")] {
+            assert_eq!(user.id.unwrap(), "614062");
+            assert!(user.addresses.is_empty());
         }
     }
 

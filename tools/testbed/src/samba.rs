@@ -36,6 +36,13 @@ impl Samba {
         Self { address, program }
     }
 
+    /// Locks a user out after so many wrong passwords.
+    pub fn set_lockout_threshold(&self, count: u32) {
+        let option = format!("--account-lockout-threshold={count}");
+        let words = ["samba-tool", "domain", "passwordsettings", "set", &option];
+        self.program.run(&words).assert_success();
+    }
+
     /// Runs `samba-tool user` with these arguments.
     #[track_caller]
     pub fn user(&self, words: &[&str]) {

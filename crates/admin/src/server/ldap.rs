@@ -5,7 +5,7 @@ use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain, Secret};
 use cassmail_service::LdapAnswer;
 use cassmail_service::administration::accounts::LdapImportOutcome as Outcome;
-use cassmail_store::directory::{DomainAccess, LDAP_MARKER};
+use cassmail_store::directory::DomainAccess;
 use futures_util::future::join_all;
 
 use super::file_imports::{internal, problem_of};
@@ -64,9 +64,9 @@ async fn import(
     let calls = api
         .own_calls
         .ok_or_else(|| internal("imports cannot make calls"))?;
-    let checks = api.administration.for_checks();
-    let mut plan = checks
-        .import_from_ldap(&call.at, call.input.convert)
+    let mut plan = api
+        .administration
+        .plan_ldap_import(&call.at, call.input.convert)
         .await?;
     if !call.input.check {
         for some in plan.chunks_mut(MAX_CONCURRENT_CHANGES) {
@@ -80,7 +80,7 @@ async fn import(
     let mut report = LdapImportReport::default();
     for (address, outcome) in plan {
         match outcome {
-            Outcome::Created => report.created.push(address),
+            Outcome::Created(_) => report.created.push(address),
             Outcome::Converted => report.converted.push(address),
             Outcome::Local => report.local.push(address),
             Outcome::Unchanged => report.unchanged += 1,
@@ -95,11 +95,11 @@ async fn import(
 /// Makes a planned change by a call of its own, so that the audit log names the account first.
 async fn apply(client: &Client, (address, outcome): &mut (String, Outcome)) -> ApiResult<()> {
     let done = match outcome {
-        Outcome::Created => {
+        Outcome::Created(marker) => {
             let new = NewAccount {
                 address: address.clone(),
                 password: None,
-                password_hash: Some(LDAP_MARKER.to_owned()),
+                password_hash: Some(marker.clone()),
                 state: None,
                 quota: None,
                 logins_disabled: false,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::Clock as _;
-use cassmail_service::{LdapAnswer, LdapError, WRONG_PASSWORD};
+use cassmail_service::{LdapAnswer, LdapError, LdapUser, WRONG_PASSWORD};
 
 use crate::messages::{BIND, BOB, SEARCH_DONE, accepted_login, entry, entry_with, listing, result};
 use crate::server::{Ending, PASSWORD, SERVICE_PASSWORD, ScriptedServer};
@@ -11,8 +11,13 @@ use crate::server::{Ending, PASSWORD, SERVICE_PASSWORD, ScriptedServer};
 #[tokio::test]
 async fn only_result_49_refuses_a_user_and_the_code_of_windows_gives_the_reason() {
     let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let bob = LdapUser {
+        dn: "cn=bob".to_owned(),
+        id: None,
+        addresses: vec![BOB.to_owned()],
+    };
     for (code, text, expected) in [
-        (0, "", Some(LdapAnswer::Found("cn=bob".to_owned()))),
+        (0, "", Some(LdapAnswer::Found(bob))),
         (49, "", Some(LdapAnswer::Refused(WRONG_PASSWORD))),
         (
             49,
@@ -128,15 +133,25 @@ async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
         .clock
         .advance(Duration::from_secs(to_full_hour) + Duration::from_mins(40));
     for minute in 40..240 {
-        let (answer, sent) = server
-            .check(PASSWORD, &[result(1, BIND, 49, "data 52e")])
-            .await;
+        // One try gets no answer.
+        let reply = (minute != 120).then(|| result(1, BIND, 49, "data 52e"));
+        let (answer, sent) = server.check(PASSWORD, &[reply.unwrap_or_default()]).await;
         assert!(matches!(answer, Err(LdapError::Server(_))), "{answer:?}");
         sent_at.extend(sent.contains(SERVICE_PASSWORD).then_some(minute));
         server.clock.advance(Duration::from_mins(1));
     }
-    assert_eq!(sent_at, [40, 41, 120, 180]);
-    for _ in 0..2 {
+    assert_eq!(sent_at, [40, 42, 120, 180]);
+    server.find(&accepted_login()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_password_of_the_service_that_was_right_works_as_soon_as_it_is_right_again() {
+    let server = ScriptedServer::in_clear().await;
+    for _ in 0..3 {
         server.find(&accepted_login()).await.unwrap();
+        server
+            .find(&[result(1, BIND, 49, "data 52e")])
+            .await
+            .unwrap_err();
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
-use cassmail_ldap::{LdapClient, ServiceLogin, Transport, UserSearch};
+use cassmail_ldap::{LdapClient, SavedPassword, ServiceLogin, Transport, UserSearch};
 use cassmail_mail::{ManualClock, Secret, UnixTime};
 use cassmail_net::{Authorities, ProcessClock, TlsClient};
 use cassmail_service::{LdapAnswer, LdapResult, LdapServer as _};
@@ -57,7 +57,10 @@ impl ScriptedServer {
         let client = LdapClient {
             url: format!("ldap://{host}:{port}").parse().unwrap(),
             login: Some(ServiceLogin::new("cn=cassmail".to_owned(), || {
-                Ok(Secret::new(SERVICE_PASSWORD.to_owned()))
+                Ok(SavedPassword {
+                    secret: Secret::new(SERVICE_PASSWORD.to_owned()),
+                    saved_at: None,
+                })
             })),
             search: UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
             transport: Transport {
@@ -93,7 +96,8 @@ impl ScriptedServer {
     }
 
     pub(crate) async fn users(&self, answers: &[Vec<u8>]) -> LdapResult<Vec<Vec<String>>> {
-        self.during(self.client.users(), answers).await.0
+        let users = self.during(self.client.users(), answers).await.0?;
+        Ok(users.into_iter().map(|user| user.addresses).collect())
     }
 
     async fn during<T>(&self, client: impl Future<Output = T>, answers: &[Vec<u8>]) -> (T, String) {

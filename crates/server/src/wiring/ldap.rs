@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use cassmail_config::{Ldap, Settings, read_secret};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
-use cassmail_ldap::{LdapClient, ServiceLogin, Transport, UserSearch};
+use cassmail_ldap::{LdapClient, SavedPassword, ServiceLogin, Transport, UserSearch};
 use cassmail_mail::Secret;
 use cassmail_net::ProcessClock;
 use cassmail_service::{LdapOptions, LdapServer};
@@ -65,7 +65,8 @@ fn directory(ldap: &Ldap, transport: &Transport) -> Result<LdapOptions, String> 
 }
 
 /// An empty password would make the searches anonymous. They might find nobody, and refuse all.
-fn password(file: &Path) -> Result<Secret, String> {
+fn password(file: &Path) -> Result<SavedPassword, String> {
+    let saved_at = file.metadata().and_then(|it| it.modified()).ok();
     let read = read_secret(file).map_err(|error| format!("password_file: {}", chain(&error)))?;
     let password = read
         .expose()
@@ -77,7 +78,8 @@ fn password(file: &Path) -> Result<Secret, String> {
             file.display()
         ));
     }
-    Ok(Secret::new(password.to_owned()))
+    let secret = Secret::new(password.to_owned());
+    Ok(SavedPassword { secret, saved_at })
 }
 
 /// `error` begins with the name of a setting.

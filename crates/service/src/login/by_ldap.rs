@@ -1,7 +1,7 @@
 //! Decides what LDAP is asked for a login.
 //!
-//! These logins must reach neither the cache of local passwords nor the upgrade of hashes. All
-//! their accounts have the same marker for a hash, so that cache would open one user's mailbox with
+//! These logins must reach neither the cache of local passwords nor the upgrade of hashes. Their
+//! accounts may have the same marker for a hash, so that cache would open one user's mailbox with
 //! another's password; and an upgrade would store the password as a local one.
 
 use cassmail_mail::Address;

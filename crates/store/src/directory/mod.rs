@@ -32,6 +32,7 @@ pub use quota::Quota;
 pub use record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,
     DomainEntry, FormerPassword, Forwarding, LDAP_MARKER, LoginService, Profile, RecordError,
+    ldap_entry_id,
 };
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};

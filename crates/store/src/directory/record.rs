@@ -194,8 +194,15 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 /// The hash of an account without a password, as in crypt(5).
 const NO_PASSWORD: &str = "*";
 
-/// What an account whose password is in LDAP has in place of a hash.
+/// What an account whose password is in LDAP has in place of a hash. The ID of its entry may
+/// follow, in hexadecimal digits.
 pub const LDAP_MARKER: &str = "{LDAP}";
+
+/// What follows [`LDAP_MARKER`]; none for any other hash.
+pub fn ldap_entry_id(hash: &str) -> Option<&str> {
+    hash.strip_prefix(LDAP_MARKER)
+        .filter(|id| id.bytes().all(|digit| digit.is_ascii_hexdigit()))
+}
 
 /// A former password, which allows no login. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -317,7 +324,7 @@ impl Credentials {
 
     /// Whether the password is in LDAP.
     pub fn uses_ldap(&self) -> bool {
-        self.password_hash == LDAP_MARKER
+        ldap_entry_id(&self.password_hash).is_some()
     }
 
     /// Remembers the keys of a password that was changed or removed, if it had some.

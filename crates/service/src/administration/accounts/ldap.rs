@@ -1,11 +1,11 @@
-//! Tries the LDAP servers of a domain, and creates accounts for their users.
+//! Tries the LDAP servers of a domain, and plans the import of their users.
 //!
 //! An import never removes or disables anything: a wrong filter must not cost mail.
 
 use std::collections::HashMap;
 
-use cassmail_mail::{Address, Domain, Secret};
-use cassmail_store::directory::{AddressEntry, LDAP_MARKER};
+use cassmail_mail::{AccountId, Address, Domain, Secret};
+use cassmail_store::directory::{AddressEntry, Credentials, LDAP_MARKER, Profile, ldap_entry_id};
 use futures_util::future::try_join_all;
 
 use super::{AccountRequest, NewPassword};
@@ -16,12 +16,12 @@ use crate::administration::{
 };
 use crate::login::ldap::{LdapAnswer, LdapDirectory, LdapResult};
 
-/// What an import has done with an address, or would do.
+/// What an import does with an address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LdapImportOutcome {
-    /// It has a new account.
-    Created,
-    /// Its account had a local password.
+    /// It gets an account, with this marker in place of a hash.
+    Created(String),
+    /// Its account gets its password from LDAP instead of a local one.
     Converted,
     /// Its account keeps its local password.
     Local,
@@ -37,12 +37,17 @@ pub enum LdapImportOutcome {
 
 use LdapImportOutcome as Outcome;
 
-/// What an import knows before its first change. Addresses are in their canonical form.
+/// What an import is planned from. Addresses are in their canonical form.
+#[derive(Default)]
 struct Inventory {
     /// For each account, whether its password is in LDAP.
     accounts: HashMap<Address, bool>,
     /// For each address in LDAP, the number of its users.
     owners: HashMap<Address, usize>,
+    /// For each address in LDAP, the ID of its entry.
+    entry_ids: HashMap<Address, String>,
+    /// For the ID of an entry, the account that was created or converted for it.
+    accounts_by_entry: HashMap<String, Address>,
 }
 
 impl Administration {
@@ -61,15 +66,21 @@ impl Administration {
     /// Replaces the local password of an account with that in LDAP, and ends its sessions.
     pub async fn use_ldap_password(&self, address: &Address) -> AdminResult<()> {
         let own = self.account(address).await?.1.address;
-        let reason = match self.ldap_directory(own.domain())?.check(&own, None).await {
-            Ok(LdapAnswer::Found(_)) => return self.convert(address).await,
-            Ok(LdapAnswer::Refused(reason)) => reason.to_owned(),
-            Err(error) => error.to_string(),
+        let found = match self.ldap_directory(own.domain())?.find(&own).await {
+            Ok(LdapAnswer::Found(user)) => Ok(user),
+            Ok(LdapAnswer::Refused(reason)) => Err(reason.to_owned()),
+            Err(error) => Err(error.to_string()),
         };
-        Err(AdministrationError::NotConvertible(own, reason))
+        let user = found.map_err(|reason| AdministrationError::NotConvertible(own, reason))?;
+        let account = self.convertible_account(address).await?;
+        self.replace_password(account, NewPassword::Hash(marker(user.id.as_ref())))
+            .await
     }
 
-    async fn convert(&self, address: &Address) -> AdminResult<()> {
+    async fn convertible_account(
+        &self,
+        address: &Address,
+    ) -> AdminResult<(AccountId, Profile, Credentials)> {
         let (id, profile, credentials) = self.account(address).await?;
         let may_move = profile.awaits_import || profile.has_old_mailbox;
         if may_move
@@ -86,11 +97,7 @@ impl Administration {
                 reason.to_owned(),
             ));
         }
-        if self.cap_ledger.is_dry_run {
-            return Ok(());
-        }
-        self.replace_password((id, profile, credentials), marker())
-            .await
+        Ok((id, profile, credentials))
     }
 
     /// Checks that passwords in LDAP keep their directory if their accounts change the domain.
@@ -110,9 +117,9 @@ impl Administration {
             .await
     }
 
-    /// Creates an account for each user of a domain; with `converts`, existing ones also get their
-    /// password from LDAP. After [`Self::for_checks`] it changes nothing. A retry is harmless.
-    pub async fn import_from_ldap(
+    /// Plans an account for each user of a domain; with `converts`, existing ones also get their
+    /// password from LDAP. The caller makes the changes, so that each is audited.
+    pub async fn plan_ldap_import(
         &self,
         domain: &Domain,
         converts: bool,
@@ -126,16 +133,24 @@ impl Administration {
             .await
             .map_err(AdministrationError::LdapFailed)?;
         let (mut users, mut report) = (Vec::new(), Vec::new());
-        for texts in listed {
-            users.push(self.addresses_in(&domain, texts, &mut report));
+        let mut known = self.inventory_of_accounts(&domain).await?;
+        for user in listed {
+            let addresses = self.addresses_in(&domain, user.addresses, &mut report);
+            for address in &addresses {
+                *known.owners.entry(address.clone()).or_default() += 1;
+                if let Some(id) = &user.id {
+                    known.entry_ids.insert(address.clone(), id.clone());
+                }
+            }
+            users.push(addresses);
         }
         users.retain(|addresses| !addresses.is_empty());
-        let known = self.inventory(&domain, &users).await?;
+        let checks = self.for_checks();
         for some in users.chunks(MAX_CONCURRENT_READS) {
-            let imports = some
+            let plans = some
                 .iter()
-                .map(|user| self.import_user(user, &known, converts));
-            report.extend(try_join_all(imports).await?.concat());
+                .map(|user| checks.plan_user(user, &known, converts));
+            report.extend(try_join_all(plans).await?.concat());
         }
         for (address, &uses_ldap) in &known.accounts {
             if uses_ldap && !known.owners.contains_key(address) {
@@ -180,26 +195,25 @@ impl Administration {
         super::each_once(addresses)
     }
 
-    async fn inventory(&self, domain: &Domain, users: &[Vec<Address>]) -> AdminResult<Inventory> {
+    async fn inventory_of_accounts(&self, domain: &Domain) -> AdminResult<Inventory> {
         let read = |(address, id)| async move {
             let account = self.store.account(id).await?;
             Ok(account.map(|(_, credentials)| {
-                (self.directory.canonical(&address), credentials.uses_ldap())
+                let entry_id = ldap_entry_id(&credentials.password_hash).map(str::to_owned);
+                (self.directory.canonical(&address), entry_id)
             }))
         };
         let (_, accounts) = AccountWalk::new(domain).finish(&*self.store, read).await?;
-        let mut owners = HashMap::new();
-        for address in users.iter().flatten() {
-            *owners.entry(address.clone()).or_default() += 1;
+        let mut known = Inventory::default();
+        for (address, entry_id) in accounts.into_iter().flatten() {
+            known.accounts.insert(address.clone(), entry_id.is_some());
+            known.accounts_by_entry.extend(entry_id.zip(Some(address)));
         }
-        Ok(Inventory {
-            accounts: accounts.into_iter().flatten().collect(),
-            owners,
-        })
+        Ok(known)
     }
 
     /// A user gets one account: mail in a second one might never be fetched.
-    async fn import_user(
+    async fn plan_user(
         &self,
         addresses: &[Address],
         known: &Inventory,
@@ -212,10 +226,13 @@ impl Administration {
         for address in addresses {
             let done = match known.accounts.get(address) {
                 Some(false) if !converts => Ok(Outcome::Local),
-                None => self.create_from_ldap(address, main, known).await,
+                None => self.plan_new_account(address, main, known).await,
                 Some(_) if known.owners[address] > 1 => Ok(ambiguous()),
                 Some(true) => Ok(Outcome::Unchanged),
-                Some(false) => self.convert(address).await.map(|()| Outcome::Converted),
+                Some(false) => self
+                    .convertible_account(address)
+                    .await
+                    .map(|_| Outcome::Converted),
             };
             let outcome = match done {
                 Err(error @ AdministrationError::Store(_)) => return Err(error),
@@ -226,7 +243,7 @@ impl Administration {
         Ok(report)
     }
 
-    async fn create_from_ldap(
+    async fn plan_new_account(
         &self,
         address: &Address,
         main: &Address,
@@ -239,21 +256,23 @@ impl Administration {
             None if address != main => format!("its user also has {main}; add it as an alias"),
             None if known.owners[address] > 1 => return Ok(ambiguous()),
             None => {
-                let request = AccountRequest::new(address.clone(), marker());
-                if self.cap_ledger.is_dry_run {
-                    self.check_account(&request).await?;
-                } else {
-                    self.create_account(request).await?;
+                let entry_id = known.entry_ids.get(address);
+                if let Some(old) = entry_id.and_then(|id| known.accounts_by_entry.get(id)) {
+                    let reason = format!("its user has the account {old}; rename that one");
+                    return Ok(Outcome::Failed(reason));
                 }
-                return Ok(Outcome::Created);
+                let password = NewPassword::Hash(marker(entry_id));
+                self.check_account(&AccountRequest::new(address.clone(), password))
+                    .await?;
+                return Ok(Outcome::Created(marker(entry_id)));
             }
         };
         Ok(Outcome::Skipped(reason))
     }
 }
 
-fn marker() -> NewPassword {
-    NewPassword::Hash(LDAP_MARKER.to_owned())
+fn marker(entry_id: Option<&String>) -> String {
+    [LDAP_MARKER, entry_id.map_or("", String::as_str)].concat()
 }
 
 fn ambiguous() -> Outcome {

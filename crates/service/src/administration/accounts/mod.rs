@@ -29,7 +29,7 @@ use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::directory::{
     AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Change, Credentials, Forwarding,
-    LDAP_MARKER, LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits,
+    LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits, ldap_entry_id,
 };
 use cassmail_store::sets::SetOwner;
 use cassmail_store::{ErrorKind, NewAccount, StoreError};
@@ -46,7 +46,7 @@ use crate::policy::quota::QuotaUsage;
 pub enum NewPassword {
     /// A password, which is hashed here.
     Clear(Secret),
-    /// A password hash from another server, `*` for no password, or [`LDAP_MARKER`].
+    /// A password hash from another server, `*` for no password, or the marker for LDAP.
     Hash(String),
 }
 
@@ -326,7 +326,7 @@ impl Administration {
     pub async fn set_password(&self, address: &Address, password: NewPassword) -> AdminResult<()> {
         let (id, profile, existing) = self.account(address).await?;
         if existing.uses_ldap()
-            || matches!(&password, NewPassword::Hash(hash) if hash == LDAP_MARKER)
+            || matches!(&password, NewPassword::Hash(hash) if ldap_entry_id(hash).is_some())
         {
             return Err(AdministrationError::OtherPasswordSource(profile.address));
         }
@@ -550,7 +550,7 @@ impl Administration {
         if hash == "*" {
             return Ok(Credentials::without_password());
         }
-        if hash == LDAP_MARKER {
+        if ldap_entry_id(hash).is_some() {
             self.check_all_nodes_know(NewerSetting::LdapPassword)
                 .await?;
             return Ok(Credentials::of_hash(hash));

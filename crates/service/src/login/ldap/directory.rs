@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{Address, Clock, Domain, Secret};
+use cassmail_mail::{Address, Clock, Domain, Moment, Secret};
 use cassmail_telemetry::Metrics;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use super::server::{LdapAnswer, LdapError, LdapResult, LdapServer};
+use super::server::{LdapAnswer, LdapError, LdapResult, LdapServer, LdapUser};
 
 /// Maximum number of logins that one node checks in a directory at once.
 const MAX_CONCURRENT_CHECKS: usize = 16;
@@ -39,6 +40,8 @@ pub(crate) struct LdapDirectory {
 struct WatchedServer {
     server: Arc<dyn LdapServer>,
     has_failed: AtomicBool,
+    /// When it last accepted the password of a user.
+    last_success: Mutex<Moment>,
 }
 
 impl LdapDirectory {
@@ -46,6 +49,7 @@ impl LdapDirectory {
         let watched = |server| WatchedServer {
             server,
             has_failed: AtomicBool::new(false),
+            last_success: Mutex::default(),
         };
         Self {
             domains: options.domains.iter().map(Domain::canonical).collect(),
@@ -64,26 +68,38 @@ impl LdapDirectory {
         self.servers.iter().all(WatchedServer::has_failed)
     }
 
-    /// The first answer of a server. Only one gets the password: each would count a wrong one.
-    pub(crate) async fn check(
+    /// The first answer of a server about an address.
+    pub(crate) async fn find(&self, address: &Address) -> LdapResult<LdapAnswer> {
+        self.check(address, None, Moment::default()).await.0
+    }
+
+    /// The first answer of a server, and when that one last accepted a password. Only one gets the
+    /// password: each would count a wrong one.
+    pub(super) async fn check(
         &self,
         address: &Address,
         password: Option<&Secret>,
-    ) -> LdapResult<LdapAnswer> {
+        now: Moment,
+    ) -> (LdapResult<LdapAnswer>, Moment) {
         let mut errors = Vec::new();
         for one in self.working_first() {
-            match self.check_at(one, address, password).await {
-                Ok(answer) => return Ok(answer),
-                Err(error @ LdapError::Entry(_)) => {
-                    return Err(LdapError::Entry(one.named(&error)));
-                }
+            let answer = match self.check_at(one, address, password).await {
+                Ok(answer) => Ok(answer),
+                Err(error @ LdapError::Entry(_)) => Err(LdapError::Entry(one.named(&error))),
                 Err(error @ LdapError::Unanswered(_)) => {
-                    return Err(LdapError::Unanswered(one.named(&error)));
+                    Err(LdapError::Unanswered(one.named(&error)))
                 }
-                Err(error @ LdapError::Server(_)) => errors.push(one.named(&error)),
+                Err(error @ LdapError::Server(_)) => {
+                    errors.push(one.named(&error));
+                    continue;
+                }
+            };
+            if password.is_some() && matches!(answer, Ok(LdapAnswer::Found(_))) {
+                *one.last_success.lock() = now;
             }
+            return (answer, *one.last_success.lock());
         }
-        Err(LdapError::Server(errors.join("; ")))
+        (Err(LdapError::Server(errors.join("; "))), Moment::default())
     }
 
     /// The URL and the answer of each server, up to the first that refuses the password.
@@ -105,7 +121,7 @@ impl LdapDirectory {
     }
 
     /// The first complete list. A server that limits lists still works for logins.
-    pub(crate) async fn users(&self) -> Result<Vec<Vec<String>>, String> {
+    pub(crate) async fn users(&self) -> Result<Vec<LdapUser>, String> {
         let mut errors = Vec::new();
         for one in self.working_first() {
             match one.server.users().await {

@@ -66,22 +66,25 @@ impl History {
         question: Question,
         now: Moment,
     ) -> Option<Result<(), LoginFailure>> {
+        let last = self.last_refusal(question);
         // The password that was right last time is no guess, wherever its owner is now.
         if let Some((digest, at)) = self.accepted[usize::from(question.has_password)]
             && digest == question.digest
         {
-            return (now.since(at) < ANSWER_TTL).then_some(Ok(()));
+            if now.since(at) < ANSWER_TTL {
+                return Some(Ok(()));
+            }
+            // It does not wait after an outage, but it may have become wrong.
+            let waits =
+                |last: &&Refusal| last.pause > ANSWER_TTL && now.since(last.at) < last.pause;
+            return last.filter(waits).map(|last| Err(last.failure()));
         }
         let guesses = if question.is_guess() {
             self.guesses(now)
         } else {
             0
         };
-        match self
-            .refusals
-            .iter()
-            .find(|one| one.digest == question.digest)
-        {
+        match last {
             Some(last) => {
                 // An old password leaves the last guess to the new one.
                 let is_spent = last.reason == Some(WRONG_PASSWORD) && guesses + 1 >= MAX_GUESSES;
@@ -111,7 +114,32 @@ impl History {
         self.accepted[usize::from(question.has_password)] = Some((question.digest, asked_at));
     }
 
-    pub(super) fn refuse(&mut self, question: Question, reason: Option<&'static str>, at: Moment) {
+    pub(super) fn refuse(&mut self, question: Question, reason: &'static str, at: Moment) {
+        self.pause(question, Some(reason), reason == WRONG_PASSWORD, at);
+    }
+
+    /// A domain controller may be slow only for wrong passwords, which it passes to another one. So
+    /// silence pauses like a refusal if that server has accepted others since the last try.
+    pub(super) fn note_silence(&mut self, question: Question, last_success: Moment, at: Moment) {
+        let seems_wrong = self
+            .last_refusal(question)
+            .is_some_and(|last| last.at < last_success || last.pause > ANSWER_TTL);
+        self.pause(question, None, seems_wrong, at);
+    }
+
+    fn last_refusal(&self, question: Question) -> Option<&Refusal> {
+        self.refusals
+            .iter()
+            .find(|one| one.digest == question.digest)
+    }
+
+    fn pause(
+        &mut self,
+        question: Question,
+        reason: Option<&'static str>,
+        may_lock_out: bool,
+        at: Moment,
+    ) {
         let digest = question.digest;
         self.accepted[usize::from(question.has_password)]
             .take_if(|known| known.0 == digest && reason.is_some());
@@ -120,11 +148,7 @@ impl History {
             .extract_if(.., |one| one.digest == digest)
             .next();
         // A user who is enabled again must not wait for an hour.
-        let max_pause = if reason == Some(WRONG_PASSWORD) {
-            MAX_PAUSE
-        } else {
-            ANSWER_TTL
-        };
+        let max_pause = if may_lock_out { MAX_PAUSE } else { ANSWER_TTL };
         let pause = last.map_or(MIN_PAUSE, |last| max_pause.min(last.pause * PAUSE_GROWTH));
         if self.refusals.len() >= MAX_REFUSALS {
             self.refusals.remove(0);

@@ -16,7 +16,9 @@ use sha2::{Digest as _, Sha256};
 pub(crate) use directory::LdapDirectory;
 pub use directory::LdapOptions;
 use history::{History, MAX_GUESSES, Question};
-pub use server::{LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, WRONG_PASSWORD};
+pub use server::{
+    LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, LdapUser, WRONG_PASSWORD,
+};
 
 use super::throttle::{Attempt, ThrottleKey, Throttled, ThrottledName};
 use super::turns::Turns;
@@ -46,6 +48,7 @@ pub(crate) struct Ldap {
     /// the count.
     turns: Turns<ThrottledName>,
     clock: Arc<dyn Clock>,
+    metrics: Arc<Metrics>,
 }
 
 impl Ldap {
@@ -71,6 +74,7 @@ impl Ldap {
             unknown_names: histories(),
             turns: Turns::new(1),
             clock,
+            metrics: metrics.clone(),
         })
     }
 
@@ -108,7 +112,9 @@ impl Ldap {
         }
         let asked_at = self.clock.now();
         let before = self.with(name, |history| history.begin(question, asked_at));
-        let answer = directory.check(login.address, login.password).await;
+        let (answer, last_success) = directory
+            .check(login.address, login.password, asked_at)
+            .await;
         self.with(name, |history| match answer {
             Ok(LdapAnswer::Found(_)) => {
                 history.take_back(before);
@@ -116,11 +122,11 @@ impl Ldap {
                 Ok(())
             }
             Ok(LdapAnswer::Refused(reason)) => {
-                history.refuse(question, Some(reason), asked_at);
+                history.refuse(question, reason, asked_at);
                 Err(LoginFailure::Wrong(reason))
             }
             Err(LdapError::Unanswered(error)) => {
-                history.refuse(question, None, asked_at);
+                history.note_silence(question, last_success, asked_at);
                 Err(LoginFailure::Ldap(error))
             }
             Err(LdapError::Server(error) | LdapError::Entry(error)) => {
@@ -144,7 +150,7 @@ impl Ldap {
             }
             None => {
                 history.begin(question, now);
-                history.refuse(question, Some(WRONG_PASSWORD), now);
+                history.refuse(question, WRONG_PASSWORD, now);
                 Ok(())
             }
         }
@@ -187,9 +193,11 @@ impl Ldap {
     fn directory_for(&self, login: &LdapLogin<'_>) -> Result<&LdapDirectory, LoginFailure> {
         let domain = login.address.domain();
         self.directory(domain).ok_or_else(|| {
-            LoginFailure::Ldap(format!(
-                "the password is in LDAP, but no [[login.ldap]] has {domain}"
-            ))
+            let reason = format!("the password is in LDAP, but no [[login.ldap]] has {domain}");
+            let advice = format!("{reason}; add that or set local passwords, then restart");
+            let part = format!("The login of some accounts of {domain}");
+            self.metrics.failing_parts.set(&part, Some(advice));
+            LoginFailure::Ldap(reason)
         })
     }
 

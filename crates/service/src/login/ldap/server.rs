@@ -8,11 +8,22 @@ use futures_util::future::BoxFuture;
 /// The reason of a refusal that may count toward locking the user out.
 pub const WRONG_PASSWORD: &str = "wrong password";
 
+/// The entry of a user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LdapUser {
+    /// Its DN, for messages.
+    pub dn: String,
+    /// Hexadecimal digits that stay when its name or address changes, if the server shows any.
+    pub id: Option<String>,
+    /// Its addresses, as they are written.
+    pub addresses: Vec<String>,
+}
+
 /// What a server says about a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LdapAnswer {
-    /// The entry with this DN has the address, and the password if one was given.
-    Found(String),
+    /// This entry has the address, and the password if one was given.
+    Found(LdapUser),
     /// The user may not log in. Only the operator may see the reason.
     Refused(&'static str),
 }
@@ -49,7 +60,7 @@ pub trait LdapServer: Debug + Send + Sync {
         password: Option<&'a Secret>,
     ) -> LdapFuture<'a, LdapAnswer>;
 
-    /// The addresses of each user who may log in, as they are written. The list is complete. An
-    /// address of several entries is there for each, also for a disabled one.
-    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>>;
+    /// Each user who may log in. The list is complete. An address of several entries is there for
+    /// each, also for a disabled one.
+    fn users(&self) -> LdapFuture<'_, Vec<LdapUser>>;
 }

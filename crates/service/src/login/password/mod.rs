@@ -20,7 +20,7 @@ use std::sync::Arc;
 use argon2::{Algorithm, Params};
 use cassmail_mail::{Domain, Secret};
 use cassmail_outbound::CpuWork;
-use cassmail_store::directory::{AppPassword, Credentials, LDAP_MARKER};
+use cassmail_store::directory::{AppPassword, Credentials, ldap_entry_id};
 use cassmail_wire::sasl::saslprep;
 use cassmail_wire::sasl::scram::ScramKeys;
 
@@ -325,7 +325,7 @@ fn keys(password: &Secret, begin: &ScramParameters) -> String {
 
 /// The scheme of a password hash from another server; an error if it cannot be verified here.
 pub fn imported_scheme(hash: &str) -> Result<&'static str, HashError> {
-    if hash == LDAP_MARKER {
+    if ldap_entry_id(hash).is_some() {
         return Ok("LDAP");
     }
     Hash::imported(&usual_spelling(hash)).map(|hash| hash.scheme())

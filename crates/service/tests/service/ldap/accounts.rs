@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use cassmail_mail::Secret;
 use cassmail_pop3::client::Login;
-use cassmail_service::administration::accounts::NewPassword;
+use cassmail_service::administration::accounts::{LdapImportOutcome, NewPassword};
 use cassmail_service::administration::domains::CapsChange;
 use cassmail_service::{
     Administration, AdministrationError, FetchHandler, OldServerSession, OldServers, ServerUrl,
@@ -15,12 +15,22 @@ use cassmail_store::directory::Profile;
 use super::{ANN, BOB, Clinic};
 use crate::node::{PASSWORD, address, let_others_work};
 
-/// The name and the outcome of each address.
-async fn import(admin: &Administration, converts: bool) -> String {
+/// Plans an import and carries it out. Returns the name and the outcome of each address.
+pub(super) async fn import(admin: &Administration, converts: bool) -> String {
     let report = admin
-        .import_from_ldap(address(BOB).domain(), converts)
+        .plan_ldap_import(address(BOB).domain(), converts)
         .await
         .unwrap();
+    for (user, outcome) in &report {
+        match outcome {
+            LdapImportOutcome::Created(marker) => {
+                let password = NewPassword::Hash(marker.clone());
+                admin.add_account(&address(user), password).await.unwrap();
+            }
+            LdapImportOutcome::Converted => admin.use_ldap_password(&address(user)).await.unwrap(),
+            _ => {}
+        }
+    }
     let lines = report.iter().map(|(address, outcome)| {
         let line = format!("{address} {outcome:?}").replace("@here.example", "");
         line.split('(').next().unwrap().to_owned()
@@ -49,10 +59,6 @@ async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
     clinic.put_user("zoe@also.example", "new");
     let expected = "<x Failed, ann Missing, bob Unchanged, carol Local, dave Skipped, e Skipped, \
                     eve Created, team Skipped, twin Failed";
-    assert_eq!(
-        import(&admin.for_checks(), true).await,
-        expected.replace("Local", "Converted")
-    );
     assert_eq!(import(admin, false).await, expected);
     assert_eq!(
         import(admin, false).await,
@@ -67,7 +73,35 @@ async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
 }
 
 #[tokio::test]
-async fn an_import_and_its_check_respect_the_cap() {
+async fn a_user_whose_address_has_changed_gets_no_second_account() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    // One account is converted by an import, one by hand, and one is created.
+    let [carol, eve] = ["carol@here.example", "eve@here.example"];
+    clinic.put_user(carol, "of carol");
+    admin.use_ldap_password(&address(carol)).await.unwrap();
+    clinic.put_user(eve, "of eve");
+    import(admin, false).await;
+    for old in [BOB, carol, eve] {
+        let new = old.replace('@', ".new@");
+        let password = clinic.users.lock().remove(old).unwrap();
+        clinic.put_user(&new, &password);
+        assert!(import(admin, false).await.contains(".new Failed"), "{old}");
+        admin
+            .rename_account(&address(old), &address(&new))
+            .await
+            .unwrap();
+        assert_eq!(clinic.log_in(&new, &password).await, "in");
+        let report = import(admin, false).await;
+        assert!(
+            report.split(", ").all(|one| one.ends_with("Unchanged")),
+            "{report}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_import_respects_the_cap() {
     let clinic = Clinic::build().await;
     let admin = &clinic.node.administration;
     let caps = CapsChange {
@@ -77,13 +111,11 @@ async fn an_import_and_its_check_respect_the_cap() {
     admin.set_caps(address(BOB).domain(), caps).await.unwrap();
     clinic.put_user("eve@here.example", "new");
     clinic.put_user("fay@here.example", "new");
-    for admin in [&admin.for_checks(), admin] {
-        let report = import(admin, false).await;
-        assert!(
-            report.contains("Created") && report.contains("Failed"),
-            "{report}"
-        );
-    }
+    let report = import(admin, false).await;
+    assert!(
+        report.contains("Created") && report.contains("Failed"),
+        "{report}"
+    );
 }
 
 #[tokio::test]
@@ -93,7 +125,7 @@ async fn without_a_complete_list_nobody_is_reported_as_missing() {
     clinic.servers[0].set_down(true);
     assert_eq!(import(admin, false).await, "ann Unchanged, bob Unchanged");
     clinic.set_down(true);
-    let failed = admin.import_from_ldap(address(BOB).domain(), false).await;
+    let failed = admin.plan_ldap_import(address(BOB).domain(), false).await;
     assert!(matches!(failed, Err(AdministrationError::LdapFailed(_))));
 }
 

@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use proptest::prelude::*;
 
-use super::{BOB, Clinic, MINUTE};
+use super::{ANN, BOB, Clinic, MINUTE};
 use crate::node::address;
 
 const STRANGER: [u8; 4] = [198, 51, 100, 1];
@@ -97,6 +97,34 @@ async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
     clinic.set_down(false);
     clinic.node.advance(MINUTE);
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
+}
+
+#[tokio::test]
+async fn an_old_password_without_an_answer_is_rarely_sent_if_others_get_one() {
+    for (others_log_in, sent, afterwards) in [(true, 3, "later"), (false, 30, "in")] {
+        let clinic = Clinic::build().await;
+        assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+        clinic.node.advance(5 * MINUTE);
+        let (checks, mut count) = (
+            || clinic.servers[0].checks() + clinic.servers[1].checks(),
+            0,
+        );
+        for _ in 0..30 {
+            for server in &clinic.servers {
+                *server.error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
+            }
+            let before = checks();
+            assert_eq!(clinic.log_in(BOB, "of bob").await, "later");
+            count += checks() - before;
+            clinic.set_down(false);
+            clinic.node.advance(MINUTE);
+            if others_log_in {
+                assert_eq!(clinic.log_in(ANN, "of ann").await, "in");
+            }
+        }
+        assert_eq!(count, sent);
+        assert_eq!(clinic.log_in(BOB, "of bob").await, afterwards);
+    }
 }
 
 #[tokio::test]

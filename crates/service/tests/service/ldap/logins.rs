@@ -150,11 +150,13 @@ async fn an_outage_gives_temporary_errors_and_blocks_nobody_afterwards() {
 }
 
 #[tokio::test]
-async fn a_node_without_the_settings_accepts_no_password() {
+async fn a_node_without_the_settings_accepts_no_password_and_says_so() {
     let mut clinic = Clinic::build().await;
     let app = clinic.app_password(LoginService::Pop3).await;
     clinic.node = TestNode::beside(&clinic.node);
     for password in ["of bob", &app, "{LDAP}"] {
         assert_eq!(clinic.log_in(BOB, password).await, "later");
     }
+    let failing = clinic.node.metrics.failing_parts.reasons();
+    assert!(failing["The login of some accounts of here.example"].contains("[[login.ldap]]"));
 }

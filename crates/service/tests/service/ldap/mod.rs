@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Address, Secret};
+use cassmail_mail::{Address, Secret, hex};
 use cassmail_service::{
-    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, LoginFailure,
+    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, LdapUser, LoginFailure,
     WRONG_PASSWORD,
 };
 use cassmail_store::directory::LoginService;
@@ -52,6 +52,17 @@ impl FakeServer {
     }
 }
 
+/// A password such as "of bob" also tells who it is.
+fn entry(addresses: &str, password: &str) -> LdapUser {
+    LdapUser {
+        dn: "cn=user".to_owned(),
+        id: password
+            .strip_prefix("of ")
+            .map(|name| hex(name.as_bytes())),
+        addresses: addresses.split(' ').map(str::to_owned).collect(),
+    }
+}
+
 impl LdapServer for FakeServer {
     fn url(&self) -> &str {
         self.url
@@ -71,16 +82,19 @@ impl LdapServer for FakeServer {
                 Some(right) if password.is_some_and(|sent| sent != *right) => {
                     LdapAnswer::Refused(WRONG_PASSWORD)
                 }
-                Some(_) => LdapAnswer::Found("cn=user".to_owned()),
+                Some(right) => LdapAnswer::Found(entry(&address.to_string(), right)),
             })
         })
     }
 
-    fn users(&self) -> LdapFuture<'_, Vec<Vec<String>>> {
+    fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
         Box::pin(async {
             self.connect().await?;
-            let addresses = |user: &String| user.split(' ').map(str::to_owned).collect();
-            Ok(self.users.lock().keys().map(addresses).collect())
+            let users = self.users.lock();
+            Ok(users
+                .iter()
+                .map(|(all, password)| entry(all, password))
+                .collect())
         })
     }
 }
@@ -115,12 +129,8 @@ impl Clinic {
         };
         clinic.put_user(ANN, "of ann");
         clinic.put_user(BOB, "of bob");
-        clinic
-            .node
-            .administration
-            .import_from_ldap(address(BOB).domain(), true)
-            .await
-            .unwrap();
+        accounts::import(&clinic.node.administration, true).await;
+        clinic.servers[0].asked.lock().clear();
         clinic
     }
 

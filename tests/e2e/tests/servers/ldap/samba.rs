@@ -1,11 +1,12 @@
 //! Samba as a domain controller. Each search at the root of its domain also returns a referral.
 
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use cassmail_testbed::{ManualStep, Port, Server, manual_steps, run};
 
-use super::logins::{ACCEPTED, REFUSED, app_password, assert_login};
+use super::logins::{ACCEPTED, DEFERRED, REFUSED, app_password, assert_login};
 use super::site::{
     ANN, BOB, CAROL, HOST, PASSWORD, SERVICE_LOGIN, Site, assert_prints, import, table, typed,
 };
@@ -40,6 +41,11 @@ fn the_manual_leads_to_accounts_with_which_msmtp_sends_and_mpop_fetches() {
     let mut mpop = client("mpop", &server, Port::Pop3, ANN);
     let fetched = run(mpop.arg("--delivery=mda,cat"), b"", limit).assert_success();
     assert!(fetched.text().contains("Lunch?"), "{fetched:?}");
+
+    samba.user(&["rename", "ann", "--mail-address", "anna@clinic.example"]);
+    let (is_success, printed) = typed(&server, "ldap import clinic.example");
+    let advice = format!("its user has the account {ANN}");
+    assert!(!is_success && printed.contains(&advice), "{printed}");
 }
 
 /// A command for msmtp or mpop, which chooses the mechanism itself.
@@ -124,4 +130,38 @@ fn changes_of_users_reach_logins_and_only_the_log_has_the_reason_of_a_refusal() 
     for name in [BOB, robert] {
         assert_login(&server, name, PASSWORD, ACCEPTED);
     }
+}
+
+#[test]
+fn the_password_of_the_service_changes_in_either_order_without_a_lockout() {
+    let Some(site) = Site::with("samba") else {
+        return;
+    };
+    let samba = site.samba();
+    samba.set_lockout_threshold(3);
+    let server = site.cassmail(
+        samba.address,
+        &table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN),
+    );
+    import(&server);
+    let change = |new| samba.user(&["setpassword", "cassmail", "--newpassword", new]);
+
+    site.write("ldap-password", "Six-tall-trees");
+    thread::scope(|scope| {
+        for user in [ANN, BOB, CAROL] {
+            scope.spawn(|| assert_login(&server, user, PASSWORD, DEFERRED));
+        }
+    });
+    change("Six-tall-trees");
+    site.write("ldap-password", "Six-tall-trees");
+    assert_login(&server, ANN, PASSWORD, ACCEPTED);
+
+    // Twice, since the former password works for another hour.
+    change("Seven-wet-roads");
+    change("Eight-dry-hills");
+    for user in [BOB, CAROL] {
+        assert_login(&server, user, PASSWORD, DEFERRED);
+    }
+    site.write("ldap-password", "Eight-dry-hills");
+    assert_login(&server, BOB, PASSWORD, ACCEPTED);
 }

@@ -230,7 +230,8 @@ fn an_exported_account_keeps_its_password_in_ldap() {
     // A login must not replace the marker with a hash.
     assert_login(&old, BOB, PASSWORD, ACCEPTED);
     let exported = old.answer(&["account", "export", "-"], "");
-    assert!(exported.contains(&format!("{BOB}:{{LDAP}}")), "{exported}");
+    let (_, id) = exported.split_once(&format!("{BOB}:{{LDAP}}")).unwrap();
+    assert!(id.starts_with(char::is_alphanumeric), "{exported}");
     new.administer(&["account", "import", "-"], &exported);
     assert_prints(&new, &format!("account show {BOB}"), "LDAP");
     assert_login(&new, BOB, "{LDAP}", REFUSED);
