@@ -25,7 +25,7 @@ pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {
     for name in BENCHMARKS {
         runner.run(bench(name)?)?;
     }
-    runner.run(bench("crash")?.compiling())?;
+    runner.run(bench("crash")?.with_extra_time())?;
     Ok(())
 }
 
@@ -40,7 +40,7 @@ pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
             .args(patch?.path().file_stem());
         // Unlike the other builds, this one is repeated with a few changed lines.
         planting.env_remove("CARGO_INCREMENTAL");
-        runner.run(Step::task(planting).compiling())?;
+        runner.run(Step::task(planting).with_extra_time())?;
     }
     Ok(())
 }

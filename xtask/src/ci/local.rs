@@ -44,6 +44,9 @@ impl LocalTests {
             }
         }
         if extent == Extent::Full {
+            // A restore starts a JVM for each table of each node.
+            let package = programs.test(END_TO_END, "package")?;
+            steps.push(Step::tests(package, &["cluster::"])?.with_extra_time());
             // The long tests in a browser.
             steps.push(Step::tests(programs.test(END_TO_END, "clients")?, IGNORED)?);
         }
@@ -81,6 +84,7 @@ fn remaining_tests(test: &TestProgram, extent: Extent) -> Option<Filters> {
         _ if test.needs_cluster => None,
         (SIMULATION, "seeds") => Some(&[MANY_SEEDS]),
         (END_TO_END, target) if ONLY_IN_FULL.contains(&target) && extent != Extent::Full => None,
+        (END_TO_END, "package") => Some(&["--skip", "cluster::"]),
         // The ignored tests of a library are the child processes of its other tests.
         (folder, _) if folder.starts_with("crates/") => test.is_integration_test.then_some(IGNORED),
         _ => Some(&[]),

@@ -69,7 +69,7 @@ impl<'a> TestRunner<'a> {
         let (ended, hang) = self.watch(
             step.command,
             step.is_core,
-            self.hang_timeout + step.build_time,
+            self.hang_timeout + step.extra_time,
         )?;
         let mut tally = if step.has_harness {
             Tally::of(&ended.output)

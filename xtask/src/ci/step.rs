@@ -24,7 +24,7 @@ pub(super) struct Step {
     /// Whether it also runs when the budget is spent.
     pub(super) is_core: bool,
     /// How much longer than other steps it may show no progress.
-    pub(super) build_time: Duration,
+    pub(super) extra_time: Duration,
 }
 
 impl Step {
@@ -43,7 +43,7 @@ impl Step {
             has_harness: true,
             test_count: program.names(filters)?.len(),
             is_core: false,
-            build_time: Duration::ZERO,
+            extra_time: Duration::ZERO,
         })
     }
 
@@ -55,7 +55,7 @@ impl Step {
             has_harness: false,
             test_count: 1,
             is_core: false,
-            build_time: Duration::ZERO,
+            extra_time: Duration::ZERO,
         }
     }
 
@@ -65,9 +65,9 @@ impl Step {
         self
     }
 
-    /// Gives the step time for an optimized build of its own.
-    pub(super) fn compiling(mut self) -> Self {
-        self.build_time = Duration::from_hours(1);
+    /// Gives the step time for an optimized build of its own, or for a very long test.
+    pub(super) fn with_extra_time(mut self) -> Self {
+        self.extra_time = Duration::from_hours(1);
         self
     }
 
