@@ -61,7 +61,7 @@ pub(super) fn run(options: &Options, histories: Option<u32>) -> Result<()> {
             say(&format!("{number} of {rounds} rounds: {}", setup.sums()));
         }
     }
-    let simulated = simulate(&place, histories)?;
+    let simulated = simulate(&place, options, histories)?;
 
     let text = tables(rounds, &setup, &machine.line(options), &simulated);
     say(&format!("\n{text}"));
@@ -220,11 +220,11 @@ impl SeededRandom {
 }
 
 /// Runs the histories of the embedded store; returns their output.
-fn simulate(place: &Place, histories: u32) -> Result<String> {
+fn simulate(place: &Place, options: &Options, histories: u32) -> Result<String> {
     say(&format!("{histories} histories with losses of power"));
-    let words = "test --release --package cassmail-store-embedded --lib histories -- --nocapture";
-    let words: Vec<&str> = words.split(' ').collect();
-    let mut command = cargo(&words);
+    let profile = if options.quick { "test" } else { "release" };
+    let mut command = cargo(&["test", "--profile", profile]);
+    command.args("--package cassmail-store-embedded --lib histories -- --nocapture".split(' '));
     command.env("CASSMAIL_HISTORIES", histories.to_string());
     // The output of the tests is kept apart from that of the compiler.
     let (output, complaints) = (
