@@ -40,8 +40,8 @@ use LdapImportOutcome as Outcome;
 /// What an import is planned from. Addresses are in their canonical form.
 #[derive(Default)]
 struct Inventory {
-    /// For each account, whether its password is in LDAP.
-    accounts: HashMap<Address, bool>,
+    /// For each account, the ID of its entry: empty if unknown, none with a local password.
+    accounts: HashMap<Address, Option<String>>,
     /// For each address in LDAP, the number of its users.
     owners: HashMap<Address, usize>,
     /// For each address in LDAP, the ID of its entry.
@@ -65,14 +65,14 @@ impl Administration {
 
     /// Replaces the local password of an account with that in LDAP, and ends its sessions.
     pub async fn use_ldap_password(&self, address: &Address) -> AdminResult<()> {
-        let own = self.account(address).await?.1.address;
+        let account = self.convertible_account(address).await?;
+        let own = account.1.address.clone();
         let found = match self.ldap_directory(own.domain())?.find(&own).await {
             Ok(LdapAnswer::Found(user)) => Ok(user),
             Ok(LdapAnswer::Refused(reason)) => Err(reason.to_owned()),
             Err(error) => Err(error.to_string()),
         };
         let user = found.map_err(|reason| AdministrationError::NotConvertible(own, reason))?;
-        let account = self.convertible_account(address).await?;
         self.replace_password(account, NewPassword::Hash(marker(user.id.as_ref())))
             .await
     }
@@ -152,8 +152,8 @@ impl Administration {
                 .map(|user| checks.plan_user(user, &known, converts));
             report.extend(try_join_all(plans).await?.concat());
         }
-        for (address, &uses_ldap) in &known.accounts {
-            if uses_ldap && !known.owners.contains_key(address) {
+        for (address, entry_id) in &known.accounts {
+            if entry_id.is_some() && !known.owners.contains_key(address) {
                 report.push((address.to_string(), Outcome::Missing));
             }
         }
@@ -206,7 +206,7 @@ impl Administration {
         let (_, accounts) = AccountWalk::new(domain).finish(&*self.store, read).await?;
         let mut known = Inventory::default();
         for (address, entry_id) in accounts.into_iter().flatten() {
-            known.accounts.insert(address.clone(), entry_id.is_some());
+            known.accounts.insert(address.clone(), entry_id.clone());
             known.accounts_by_entry.extend(entry_id.zip(Some(address)));
         }
         Ok(known)
@@ -224,12 +224,15 @@ impl Administration {
             .find(|one| known.accounts.contains_key(one));
         let (main, mut report) = (existing.unwrap_or(&addresses[0]), Vec::new());
         for address in addresses {
+            let listed = known.entry_ids.get(address);
             let done = match known.accounts.get(address) {
-                Some(false) if !converts => Ok(Outcome::Local),
+                Some(None) if !converts => Ok(Outcome::Local),
                 None => self.plan_new_account(address, main, known).await,
                 Some(_) if known.owners[address] > 1 => Ok(ambiguous()),
-                Some(true) => Ok(Outcome::Unchanged),
-                Some(false) => self
+                Some(Some(id)) if listed.is_none_or(|it| it == id) => Ok(Outcome::Unchanged),
+                Some(Some(id)) if !id.is_empty() => Ok(reassigned()),
+                Some(Some(_)) if !converts => Ok(Outcome::Unchanged),
+                Some(_) => self
                     .convertible_account(address)
                     .await
                     .map(|_| Outcome::Converted),
@@ -258,8 +261,11 @@ impl Administration {
             None => {
                 let entry_id = known.entry_ids.get(address);
                 if let Some(old) = entry_id.and_then(|id| known.accounts_by_entry.get(id)) {
-                    let reason = format!("its user has the account {old}; rename that one");
-                    return Ok(Outcome::Failed(reason));
+                    return Ok(Outcome::Failed(if known.owners.contains_key(old) {
+                        format!("its user had the account {old}; first decide who keeps that one")
+                    } else {
+                        format!("its user has the account {old}; rename that one")
+                    }));
                 }
                 let password = NewPassword::Hash(marker(entry_id));
                 self.check_account(&AccountRequest::new(address.clone(), password))
@@ -273,6 +279,13 @@ impl Administration {
 
 fn marker(entry_id: Option<&String>) -> String {
     [LDAP_MARKER, entry_id.map_or("", String::as_str)].concat()
+}
+
+/// Only a person can tell a successor from the same user in a new entry.
+fn reassigned() -> Outcome {
+    let reason = "another entry has this address now, and can read its mail; confirm that with \
+                  `account password --ldap`, or rename or remove the account";
+    Outcome::Failed(reason.to_owned())
 }
 
 fn ambiguous() -> Outcome {

@@ -101,6 +101,33 @@ async fn a_user_whose_address_has_changed_gets_no_second_account() {
 }
 
 #[tokio::test]
+async fn an_address_that_goes_to_another_entry_is_reported_until_that_is_confirmed() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    clinic.put_user(BOB, "of his successor");
+    clinic.put_user("robert@here.example", "of bob");
+    for converts in [false, true] {
+        let report = import(admin, converts).await;
+        assert_eq!(report, "ann Unchanged, bob Failed, robert Failed");
+    }
+    admin.use_ldap_password(&address(BOB)).await.unwrap();
+    let report = import(admin, false).await;
+    assert_eq!(report, "ann Unchanged, bob Unchanged, robert Created");
+}
+
+#[tokio::test]
+async fn a_conversion_adds_the_id_that_an_account_lacks() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    clinic.put_user("eve@here.example", "without an ID");
+    import(admin, false).await;
+    clinic.put_user("eve@here.example", "of eve");
+    assert!(import(admin, false).await.ends_with("eve Unchanged"));
+    assert!(import(admin, true).await.ends_with("eve Converted"));
+    assert!(import(admin, true).await.ends_with("eve Unchanged"));
+}
+
+#[tokio::test]
 async fn an_import_respects_the_cap() {
     let clinic = Clinic::build().await;
     let admin = &clinic.node.administration;
