@@ -47,9 +47,11 @@ impl Slapd {
 
     /// Adds a user below `cn=Users`, where Active Directory has them.
     pub fn user(mut self, name: &str, address: &str, password: &str) -> Self {
+        // As in a real directory, an entry has the same ID after a restart and on each server.
+        let id = format!("00000000-0000-4000-8000-{:012}", self.users.len());
         self.users.push(format!(
             "\ndn: cn={name},cn=Users,dc=clinic,dc=example\nobjectClass: inetOrgPerson\n\
-             sn: {name}\nmail: {address}\nuserPassword: {password}\n"
+             entryUUID: {id}\nsn: {name}\nmail: {address}\nuserPassword: {password}\n"
         ));
         self
     }
