@@ -4,7 +4,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use rustls::Error;
-use rustls::pki_types::pem;
 use thiserror::Error as ThisError;
 
 /// Why TLS cannot be offered. The texts name the file and what was expected in it.
@@ -34,14 +33,14 @@ pub enum TlsError {
         path: PathBuf,
     },
     /// The file is no valid PEM, or truncated.
-    #[error("read {what} from {path}: the PEM text is damaged", path = path.display())]
+    #[error("read {what} from {path}: the PEM text is damaged: {reason}", path = path.display())]
     Damaged {
         /// What the file should contain.
         what: &'static str,
         /// Where.
         path: PathBuf,
-        /// What is wrong with it.
-        source: pem::Error,
+        /// What is wrong with the text. Never the parser's error, which can quote a private key.
+        reason: &'static str,
     },
     /// The file has another format.
     #[error("read {what} from {path}: {form}", path = path.display())]

@@ -27,7 +27,7 @@ pub(super) fn parse_chain(
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
         Ok(_) => Err(absent(CHAIN, "CERTIFICATE", (path, &text))),
-        Err(source) => Err(damaged(CHAIN, (path, &text), source)),
+        Err(error) => Err(damaged(CHAIN, (path, &text), &error)),
     }
 }
 
@@ -42,7 +42,10 @@ pub(super) fn parse_lists(
     match PemObject::pem_slice_iter(&text(octets)).collect::<Result<Vec<_>, _>>() {
         Ok(lists) if !lists.is_empty() => Ok(lists),
         Ok(_) => Err(TlsError::Absent { what, label, path }),
-        Err(source) => Err(TlsError::Damaged { what, path, source }),
+        Err(error) => {
+            let reason = describe(&error);
+            Err(TlsError::Damaged { what, path, reason })
+        }
     }
 }
 
@@ -64,7 +67,7 @@ pub(super) fn parse_key((path, octets): Origin<'_>) -> Result<PrivateKeyDer<'sta
     }
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| match error {
         pem::Error::NoItemsFound => absent(KEY, "PRIVATE KEY", (path, &text)),
-        source => damaged(KEY, (path, &text), source),
+        error => damaged(KEY, (path, &text), &error),
     })
 }
 
@@ -100,9 +103,27 @@ fn absent(what: &'static str, label: &'static str, origin: Origin<'_>) -> TlsErr
     or_other_form(TlsError::Absent { what, label, path }, what, origin)
 }
 
-fn damaged(what: &'static str, origin: Origin<'_>, source: pem::Error) -> TlsError {
+fn damaged(what: &'static str, origin: Origin<'_>, error: &pem::Error) -> TlsError {
     let path = origin.0.to_owned();
-    or_other_form(TlsError::Damaged { what, path, source }, what, origin)
+    let reason = describe(error);
+    or_other_form(TlsError::Damaged { what, path, reason }, what, origin)
+}
+
+/// Describes a PEM error without the content of the file: the parser quotes a line, which is the
+/// whole key if the file has no line ends.
+fn describe(error: &pem::Error) -> &'static str {
+    match error {
+        pem::Error::IllegalSectionStart { line: quoted }
+        | pem::Error::MissingSectionEnd { end_marker: quoted }
+            if quoted.windows(5).any(|part| part == b"-END ") =>
+        {
+            "the line ends are missing; save BEGIN, the Base64 text and END on separate lines"
+        }
+        pem::Error::IllegalSectionStart { .. } => "a BEGIN line does not end with five dashes",
+        pem::Error::MissingSectionEnd { .. } => "an END line is missing",
+        pem::Error::Base64Decode(_) => "the text between BEGIN and END is not Base64",
+        _ => "a block cannot be read",
+    }
 }
 
 /// Recognizes other formats in which authorities and other servers provide certificates.
@@ -212,6 +233,30 @@ mod tests {
         ] {
             let error = key(encrypted.as_bytes()).unwrap_err();
             assert!(error.contains("the key is encrypted"), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_a_key_without_line_ends_does_not_depend_on_the_key() {
+        for line_end in ["\\n", "\\r\\n", " ", ""] {
+            let errors_for_a_new_key = || {
+                let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+                let text = key.replace('\n', line_end);
+                let origin = (Path::new(FILE), text.as_bytes());
+                let errors = [
+                    parse_key(origin).unwrap_err(),
+                    parse_chain(origin).unwrap_err(),
+                    parse_lists(origin).unwrap_err(),
+                ];
+                errors.map(|error| format!("{error:?}"))
+            };
+
+            let errors = errors_for_a_new_key();
+
+            assert_eq!(errors, errors_for_a_new_key());
+            for error in errors {
+                assert!(error.contains("the line ends are missing"), "{error}");
+            }
         }
     }
 }

@@ -37,14 +37,14 @@ pub struct EncryptionFiles {
 #[derive(Debug, thiserror::Error)]
 pub enum EncryptionError {
     /// A file does not have the expected content.
-    #[error("expected {what} in PEM form in {path}", path = path.display())]
+    #[error("expected {what} in PEM form in {path}: {reason}", path = path.display())]
     File {
         /// What was looked for.
         what: &'static str,
         /// Where.
         path: PathBuf,
-        /// What was found.
-        source: pem::Error,
+        /// What is wrong with the file. Never the parser's error, which can quote a private key.
+        reason: String,
     },
     /// A file has no certificate at all.
     #[error("expected certificates in PEM form in {path}, found none", path = .0.display())]
@@ -93,7 +93,7 @@ impl EncryptionFiles {
             return Ok(None);
         };
         let found = PrivateKeyDer::from_pem_file(key);
-        let key = found.map_err(|source| file("a private key", key, source))?;
+        let key = found.map_err(|error| file_error("a private key", key, error))?;
         let key = CertifiedKey::from_der(certificates(chain)?, key, &default_provider())?;
         Ok(Some(Arc::new(key)))
     }
@@ -156,7 +156,7 @@ impl ServerCertVerifier for PresentFiles {
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, EncryptionError> {
-    let failed = |source| file("certificates", path, source);
+    let failed = |error| file_error("certificates", path, error);
     let read = CertificateDer::pem_file_iter(path).map_err(failed)?;
     let found = read.collect::<Result<Vec<_>, _>>().map_err(failed)?;
     if found.is_empty() {
@@ -165,11 +165,19 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, EncryptionE
     Ok(found)
 }
 
-fn file(what: &'static str, path: &Path, source: pem::Error) -> EncryptionError {
+fn file_error(what: &'static str, path: &Path, error: pem::Error) -> EncryptionError {
+    let reason = match error {
+        pem::Error::Io(error) => error.to_string(),
+        pem::Error::NoItemsFound => "found none".to_owned(),
+        pem::Error::IllegalSectionStart { .. } | pem::Error::MissingSectionEnd { .. } => {
+            "the line ends are missing, or a BEGIN or END line is damaged".to_owned()
+        }
+        _ => "the text between BEGIN and END is damaged".to_owned(),
+    };
     EncryptionError::File {
         what,
         path: path.to_owned(),
-        source,
+        reason,
     }
 }
 
@@ -191,5 +199,31 @@ mod tests {
         assert!(refused.to_string().starts_with(expected), "{refused}");
         let missing = Encryption::from_files(&files).err().expect("refused");
         assert!(missing.to_string().starts_with(expected), "{missing}");
+    }
+
+    #[test]
+    fn the_error_for_a_key_without_line_ends_does_not_depend_on_the_key() {
+        let path = std::env::temp_dir().join(format!("cassmail-key-{}", std::process::id()));
+        let files = EncryptionFiles {
+            authorities: path.clone(),
+            own: Some((path.clone(), path.clone())),
+        };
+
+        for line_end in ["\\n", " ", ""] {
+            let [first, second] = ["AAAA", "BBBB"].map(|key| {
+                let lines = [
+                    "-----BEGIN PRIVATE KEY-----",
+                    key,
+                    "-----END PRIVATE KEY-----",
+                    "",
+                ];
+                std::fs::write(&path, lines.join(line_end)).expect("a file");
+                format!("{:?} {:?}", files.certified_key(), files.verifier())
+            });
+
+            assert_eq!(first, second);
+            assert!(first.contains("the line ends are missing"), "{first}");
+        }
+        std::fs::remove_file(&path).expect("removed");
     }
 }
