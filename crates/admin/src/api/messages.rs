@@ -48,8 +48,13 @@ pub struct TraceQuery {
     pub message_id: Option<String>,
     /// An IP address, or a network of at most /24 (IPv4) or /64 (IPv6).
     pub source: Option<String>,
-    /// The domain of a sender, author or recipient, with its subdomains and aliases.
+    /// The domain of a recipient, of a mailbox, or of the account that sent the message.
+    /// See also `wide`.
     pub domain: Option<String>,
+    /// Let `domain` match any sender, author or recipient in the domain, its subdomains and its
+    /// aliases, also in the mail of other customers. Always on for a domain that is not hosted, and
+    /// for `/v1/search/messages`.
+    pub wide: Option<bool>,
     /// The type of the events, such as `refused`.
     pub event: Option<String>,
     /// Only refusals for this reason, such as `unknown-recipient`.

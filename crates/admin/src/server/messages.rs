@@ -30,7 +30,12 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 async fn search(api: Api, call: Call<(), Query<TraceQuery>>) -> ApiResult<Json<TracePage>> {
-    let found = api.trace_search.find(&read(&call.input, &call.by)?).await?;
+    let criteria = read(&call.input, &call.by)?;
+    let found = if call.input.wide == Some(true) {
+        api.trace_search.find(&criteria).await?
+    } else {
+        api.trace_search.find_of_customer(&criteria).await?
+    };
     if found.events.is_empty() {
         is_on(&api)?;
     }

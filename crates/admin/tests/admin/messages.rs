@@ -269,6 +269,39 @@ async fn events_are_found_by_type_rule_mark_and_domain() {
 }
 
 #[tokio::test]
+async fn a_hosted_domain_selects_no_mail_of_other_customers_unless_the_search_is_wide() {
+    let story = TracedMessage::told().await;
+    let api = &story.api;
+    for (recipient, sender, author) in [
+        ("ann@one.example", "a@far.example", "a@far.example"),
+        ("kim@lab.one.example", "a@far.example", "a@far.example"),
+        ("ben@two.example", "forged@one.example", "a@far.example"),
+        ("eve@three.example", "a@far.example", "boss@one.example"),
+    ] {
+        api.domain(address(recipient).domain().as_str()).await;
+        api.account(recipient).await;
+        let mut event = story.accepted_message(story.account(recipient).await);
+        if let EventKind::Accepted(accepted) = &mut event {
+            accepted.recipients[0].named = Some(address(recipient));
+            accepted.reverse_path = ReversePath::Mailbox(address(sender));
+            accepted.details.get_or_insert_default().author = Some(address(author));
+        }
+        story.record(1, event).await;
+    }
+
+    let events = story.search("domain=one.example").await;
+    assert_eq!(events.len(), 1);
+    assert_eq!(events[0]["recipients"][0]["address"], "ann@one.example");
+    assert_eq!(story.search("domain=one.example&wide=true").await.len(), 4);
+    assert_eq!(story.search("domain=far.example").await.len(), 4);
+
+    // The last report for a customer is made after their domain is removed.
+    let purged = api.post("/v1/domains/one.example/purge", &json!({})).await;
+    assert_eq!(purged.status, 200, "{purged:?}");
+    assert_eq!(story.search("domain=one.example").await.len(), 1);
+}
+
+#[tokio::test]
 async fn administrators_of_a_domain_see_nothing_of_other_customers() {
     let story = TracedMessage::told().await;
     let api = &story.api;

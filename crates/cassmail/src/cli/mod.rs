@@ -455,6 +455,9 @@ pub(crate) struct TraceArgs {
     /// Only messages that were marked as spam or as unverified
     #[arg(long)]
     pub(crate) marked: bool,
+    /// For a hosted domain: also its subdomains and aliases, and mail that claims to be from it
+    #[arg(long)]
+    pub(crate) wide: bool,
     /// Maximum number of events, the newest
     #[arg(long, value_name = "N", default_value = "100")]
     pub(crate) limit: NonZeroU32,

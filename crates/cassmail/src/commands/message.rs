@@ -40,6 +40,7 @@ fn subject(asked: &TraceArgs) -> Outcome<TraceSubject> {
         event: asked.event.clone(),
         rule: asked.rule.clone(),
         marked: asked.marked.then_some(true),
+        wide: asked.wide.then_some(true),
         ..TraceQuery::default()
     };
     let is_narrowed = query.from.is_some() || query.until.is_some() || query.source.is_some();

@@ -50,6 +50,7 @@ fn wanted(user: &PageUser, list: &ListQuery) -> Result<Query<TraceQuery>, Proble
         from: period(list)?
             .1
             .map(|hours| user.now().saturating_sub(hours.saturating_mul(3600))),
+        wide: Some(true),
         after: list.after(),
         limit: Some(PAGE_SIZE),
         ..TraceQuery::default()

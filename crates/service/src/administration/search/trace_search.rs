@@ -12,7 +12,7 @@ use cassmail_dns::is_within;
 use cassmail_mail::{
     AccountId, Address, Clock, Domain, MessageId, Network, RejectReason, UnixTime,
 };
-use cassmail_store::directory::{AddressEntry, DomainEntry};
+use cassmail_store::directory::{AddressEntry, DomainEntry, domain_handover};
 use cassmail_store::traces::{
     EventId, EventKind, ResolvedRecipient, Search, TraceEvent, TraceKey, TraceQuery,
 };
@@ -48,6 +48,7 @@ pub struct TraceCriteria {
     /// The network of the client.
     pub source: Option<SourceRange>,
     /// Only events with an address in this domain, one of its subdomains or one of its aliases.
+    /// Anybody can claim such an address; [`TraceSearch::find_of_customer`] is stricter.
     pub domain: Option<Domain>,
     /// Only what administrators of these domains may see; none: everything.
     pub visible: Option<BTreeSet<Domain>>,
@@ -65,6 +66,14 @@ pub struct TraceCriteria {
     pub before: Option<EventId>,
     /// At most this many events.
     pub limit: usize,
+}
+
+impl TraceCriteria {
+    /// Whether the search reads few events that belong to none of these domains.
+    fn is_narrow_for(&self, domains: &BTreeSet<Domain>) -> bool {
+        let is_own = |address: &Address| domains.contains(address.domain());
+        self.header_id.is_some() || self.address.as_ref().is_some_and(is_own)
+    }
 }
 
 /// The result of a search.
@@ -192,8 +201,31 @@ impl TraceSearch {
 
     /// Finds events, the newest first.
     pub async fn find(&self, criteria: &TraceCriteria) -> StoreResult<TracePage> {
-        self.find_with(&self.filter(criteria).await?, criteria.limit)
-            .await
+        let filter = self.filter(criteria).await?;
+        self.find_with(&filter, criteria.limit).await
+    }
+
+    /// Finds events like [`Self::find`], but a hosted domain selects only the mail of its customer:
+    /// that for its recipients and mailboxes, and that which its accounts have sent.
+    pub async fn find_of_customer(&self, criteria: &TraceCriteria) -> StoreResult<TracePage> {
+        let mut filter = self.filter(criteria).await?;
+        if let Some(domain) = &criteria.domain
+            && self.was_hosted(domain).await?
+        {
+            filter.domains.clear();
+            filter.customer = Some(domain);
+        }
+        self.find_with(&filter, criteria.limit).await
+    }
+
+    /// Whether a domain is hosted, or was removed so recently that the trace still has its mail.
+    async fn was_hosted(&self, domain: &Domain) -> StoreResult<bool> {
+        if self.directory.domain(domain).await?.is_some() {
+            return Ok(true);
+        }
+        let removed_at = domain_handover(&*self.store, domain).await?;
+        let start_of_trace = self.range(&TraceCriteria::default()).from;
+        Ok(removed_at.is_some_and(|removed_at| removed_at >= start_of_trace))
     }
 
     pub(crate) async fn filter<'a>(
@@ -206,6 +238,7 @@ impl TraceSearch {
         Ok(EventFilter {
             addresses: self.keys_of(criteria.address.as_ref()).await?,
             domains: domains.iter().map(Domain::canonical).collect(),
+            customer: None,
             is_wanted: |_| true,
             criteria,
         })
@@ -216,17 +249,19 @@ impl TraceSearch {
         filter: &EventFilter<'_>,
         limit: usize,
     ) -> StoreResult<TracePage> {
-        let (criteria, keys) = (filter.criteria, filter.keys());
-        let is_own = |address: &Address| {
-            criteria
-                .visible
-                .iter()
-                .flatten()
-                .any(|own| own == address.domain())
-        };
-        let is_narrow =
-            criteria.header_id.is_some() || criteria.address.as_ref().is_some_and(is_own);
+        let criteria = filter.criteria;
+        let is_narrow = criteria
+            .visible
+            .as_ref()
+            .is_some_and(|domains| criteria.is_narrow_for(domains));
         let mut visible = self.view(criteria.visible.clone(), is_narrow).await?;
+        let mut customer_view = filter.customer.map(|domain| {
+            let spellings = domain.spellings().into_iter().collect();
+            let is_narrow = criteria.is_narrow_for(&spellings);
+            TraceView::new(self, &*self.store, spellings, is_narrow)
+        });
+
+        let keys = filter.keys();
         let mut query = self.range(criteria);
         let mut events = Vec::new();
         for _ in 0..MAX_PAGES_PER_SEARCH {
@@ -244,6 +279,12 @@ impl TraceSearch {
                     None => Some(event),
                 };
                 let Some(event) = shown else { continue };
+                if let Some(view) = &mut customer_view
+                    && view.part_of(event.clone()).await?.is_none()
+                {
+                    continue;
+                }
+
                 events.push(event);
                 if events.len() >= limit {
                     let more = Some(id);
@@ -310,9 +351,8 @@ impl TraceSearch {
             return Ok(None);
         };
         let domains = self.with_aliases(domains).await?;
-        Ok(Some(
-            TraceView::new(self, &*self.store, domains, is_narrow).await?,
-        ))
+        let view = TraceView::new(self, &*self.store, domains, is_narrow);
+        Ok(Some(view.since_handovers().await?))
     }
 
     async fn with_aliases(&self, mut domains: BTreeSet<Domain>) -> StoreResult<BTreeSet<Domain>> {
@@ -463,6 +503,9 @@ pub(crate) struct EventFilter<'a> {
     addresses: Vec<TraceKey>,
     /// The event has an address in or below one of these; empty: any event.
     domains: Vec<Domain>,
+    /// The event is about the mail of this hosted domain. That needs lookups, so `matches` does
+    /// not check it.
+    customer: Option<&'a Domain>,
     pub(crate) is_wanted: fn(&TraceEvent) -> bool,
     criteria: &'a TraceCriteria,
 }

@@ -41,21 +41,27 @@ struct RemoteRecipients {
 }
 
 impl<'a> TraceView<'a> {
-    pub(crate) async fn new(
+    pub(crate) fn new(
         search: &'a TraceSearch,
         store: &'a dyn Store,
         domains: BTreeSet<Domain>,
         is_narrow: bool,
-    ) -> StoreResult<Self> {
-        Ok(Self {
+    ) -> Self {
+        Self {
             search,
             store,
-            handovers: Handovers::of(store, &domains).await?,
+            handovers: Handovers::default(),
             domains,
             is_narrow,
             accounts: BTreeMap::new(),
             remote: BTreeMap::new(),
-        })
+        }
+    }
+
+    /// Hides the events from the time when another customer may have had one of the domains.
+    pub(crate) async fn since_handovers(mut self) -> StoreResult<Self> {
+        self.handovers = Handovers::of(self.store, &self.domains).await?;
+        Ok(self)
     }
 
     /// The visible part of an event; none if it has none.
