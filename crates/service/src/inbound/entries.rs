@@ -14,7 +14,7 @@ use cassmail_store::StoreResult;
 use cassmail_store::sets::{Access, SenderPattern, SetOwner};
 
 use super::decision::{Content, MessageFacts};
-use super::{Inbound, InboundMode};
+use super::{EntryOwner, Inbound, InboundMode, guards_own_name};
 
 /// An entry that fits.
 pub(super) type Entry = (SenderPattern, Access);
@@ -127,17 +127,50 @@ impl<'a> EntrySearch<'a> {
     /// Whether an entry is meant for this kind of sender. Administrators block networks and their
     /// own names against strangers. So among colleagues, only an account can block, and only an
     /// address.
-    fn applies(&self, to: &Destinations, owner: &SetOwner, pattern: &SenderPattern) -> bool {
+    async fn applies(
+        &self,
+        to: &Destinations,
+        owner: &SetOwner,
+        entry: &Entry,
+    ) -> StoreResult<bool> {
         let Evidence::Login(user) = self.evidence else {
-            return true;
+            return Ok(true);
         };
-        let own = user.domain().canonical();
-        match (owner, pattern) {
-            (SetOwner::Server, _) | (_, SenderPattern::Network(_)) => false,
-            (SetOwner::Domain(domain), _) => domain.name != own,
-            (SetOwner::Account(_), SenderPattern::Address(_)) => true,
-            (SetOwner::Account(id), _) => to.domain_with_rules(*id) != Some(&own),
+        let (pattern, access) = entry;
+        let user_domain = user.domain().canonical();
+
+        let owner = match (owner, pattern) {
+            (SetOwner::Server, _) | (_, SenderPattern::Network(_)) => return Ok(false),
+            (SetOwner::Account(_), SenderPattern::Address(_)) => return Ok(true),
+            (SetOwner::Domain(domain), _) => EntryOwner::Domain(&domain.name),
+            (SetOwner::Account(id), _) => match to.domain_with_rules(*id) {
+                Some(domain) => EntryOwner::AccountIn(domain),
+                None => return Ok(true),
+            },
+        };
+        if owner.domain() == user_domain {
+            return Ok(false);
         }
+        Ok(*access == Access::Allow || !guards_own_name(self.directory, owner, pattern).await?)
+    }
+
+    /// The first block entry that fits and applies, or else the first such allow entry.
+    async fn deciding_entry(
+        &self,
+        to: &Destinations,
+        owner: &SetOwner,
+        entries: &[Entry],
+    ) -> StoreResult<Option<Entry>> {
+        let mut allow_entry = None;
+        for entry @ (_, access) in entries {
+            if self.fits(entry) && self.applies(to, owner, entry).await? {
+                match access {
+                    Access::Block => return Ok(Some(entry.clone())),
+                    Access::Allow => allow_entry = allow_entry.or(Some(entry)),
+                }
+            }
+        }
+        Ok(allow_entry.cloned())
     }
 
     async fn fitting_entries(
@@ -149,17 +182,11 @@ impl<'a> EntrySearch<'a> {
             return Ok(known.clone());
         }
         let rules = self.directory.inbound_rules(&owner).await?;
-        let first = |entries: &[Entry]| {
-            let fitting = entries
-                .iter()
-                .filter(|entry| self.fits(entry) && self.applies(to, &owner, &entry.0));
-            fitting
-                .min_by_key(|(_, access)| *access == Access::Allow)
-                .cloned()
-        };
         let fitting = FittingEntries {
-            of_administrator: first(&rules.entries),
-            of_user: first(&rules.user_entries)
+            of_administrator: self.deciding_entry(to, &owner, &rules.entries).await?,
+            of_user: self
+                .deciding_entry(to, &owner, &rules.user_entries)
+                .await?
                 .filter(|(_, access)| *access == Access::Block || !self.may_forge_colleague()),
         };
         self.searched.insert(owner, fitting.clone());

@@ -171,6 +171,56 @@ async fn a_block_entry_holds_for_users_unless_it_guards_their_own_domain_against
 }
 
 #[tokio::test]
+async fn an_entry_that_contains_the_domain_of_its_owner_blocks_only_strangers() {
+    const LAB: &str = "lab.here.example";
+    const KIM: &str = "kim@lab.here.example";
+    const ANN: &str = "ann@also.example";
+    // Bob of here.example logs in, and writes in the name of the author.
+    for (scope, entry, author, recipient) in [
+        (LAB, "here.example", BOB, KIM),
+        (KIM, "here.example", BOB, KIM),
+        (LAB, LAB, "cron@lab.here.example", KIM),
+        (KIM, LAB, "cron@x.lab.here.example", KIM),
+        (
+            "also.example",
+            "cron@also.example",
+            "cron@also.example",
+            ANN,
+        ),
+        ("also.example", "old.example", "cron@lab.old.example", ANN),
+        (ANN, "old.example", "cron@lab.old.example", ANN),
+    ] {
+        let node = checking(Mark).await;
+        node.administration
+            .add_domain(LAB.parse().unwrap(), None)
+            .await
+            .unwrap();
+        node.administration
+            .add_domain_alias(
+                "old.example".parse().unwrap(),
+                &"also.example".parse().unwrap(),
+            )
+            .await
+            .unwrap();
+        node.add_account(recipient).await;
+        set(&node, scope, Block, entry).await;
+
+        let replies = submit(&node, &[recipient], &message(author)).await;
+        assert!(is_stored(&replies), "{scope} {entry}: {replies}");
+        assert_eq!(last_mark(&node, recipient).await, PLAIN, "{scope} {entry}");
+
+        let reply = send(
+            &node,
+            (SHOP, "a@shop.example"),
+            &[recipient],
+            &message(author),
+        )
+        .await;
+        assert!(reply.starts_with("550 5.7.1"), "{scope} {entry}: {reply}");
+    }
+}
+
+#[tokio::test]
 async fn the_mail_of_a_user_to_a_list_is_marked_only_for_those_who_block_them() {
     let node = checking(Mark).await;
     let (team, targets) = (
