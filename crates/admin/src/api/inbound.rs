@@ -167,6 +167,9 @@ pub struct EntryInfo {
     /// Whether the user of the account has made it. Such an entry undoes no administrator's block.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_user: bool,
+    /// Whether the entry also blocks logins, relays or local users of a domain of this server.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub blocks_local_senders: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -76,8 +76,8 @@ impl<At: ScopePath> EntryPath for (At, SenderPattern) {
     }
 }
 
-impl From<InboundEntry> for EntryInfo {
-    fn from(entry: InboundEntry) -> Self {
+impl EntryInfo {
+    fn new(entry: &InboundEntry, blocks_local_senders: bool) -> Self {
         Self {
             sender: entry.sender.to_string(),
             access: match entry.access {
@@ -86,6 +86,7 @@ impl From<InboundEntry> for EntryInfo {
             },
             scope: (entry.scope != RulesScope::Server).then(|| entry.scope.to_string()),
             by_user: entry.author == RuleAuthor::User,
+            blocks_local_senders,
         }
     }
 }
@@ -132,7 +133,17 @@ async fn list<At: ScopePath>(
         (scope, Some(true)) => api.administration.own_inbound_entries(&scope).await?,
         (scope, _) => api.administration.inbound_entries(&scope).await?,
     };
-    Ok(List(entries.into_iter().map(EntryInfo::from).collect()))
+
+    let local_blocks = match author(&call.by) {
+        RuleAuthor::Administrator => api.administration.blocks_local_senders(&entries).await?,
+        // The users' page has no such warning, which costs a read of all domains.
+        RuleAuthor::User => vec![false; entries.len()],
+    };
+    let infos = entries
+        .iter()
+        .zip(local_blocks)
+        .map(|(entry, is_local)| EntryInfo::new(entry, is_local));
+    Ok(List(infos.collect()))
 }
 
 async fn set<At: EntryPath>(api: Api, call: Call<At, Json<EntryRequest>>) -> ApiResult<()> {

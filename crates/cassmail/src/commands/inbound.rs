@@ -4,12 +4,14 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::inbound::{
-    self as calls, EntryAccess, EntryRequest, InboundStatusInfo, MarkedRequest,
+    self as calls, EntriesQuery, EntryAccess, EntryInfo, EntryRequest, InboundStatusInfo,
+    MarkedRequest,
 };
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
+use cassmail_store::sets::SenderPattern;
 
-use super::api::call;
+use super::api::{ApiAnswer, call};
 use super::output::{only_if, print_json, print_list, word};
 use crate::cli::{EntryArgs, InboundCommand};
 
@@ -117,7 +119,35 @@ async fn set(client: &Client, entry: EntryArgs, access: EntryAccess) -> Outcome 
         EntryAccess::Block => "blocked",
     };
     print::data(format!("{sender} {done} for {}", scope.name()));
+
+    if matches!(access, EntryAccess::Block) {
+        warn_of_new_block(client, scope, sender).await;
+    }
     Ok(())
+}
+
+/// Warns if a new entry blocks senders of this server. The entry is stored by now, so a failure to
+/// read it does not fail the command.
+async fn warn_of_new_block(client: &Client, scope: Scope<'_>, sender: &str) {
+    let query = EntriesQuery { own: Some(true) };
+    if let Ok(pattern) = sender.parse::<SenderPattern>()
+        && let Ok(entries) = read_entries(client, scope, query).await
+        && let Some(entry) = entries
+            .iter()
+            .find(|entry| entry.sender == pattern.to_string())
+    {
+        warn_of_local_senders(entry);
+    }
+}
+
+fn warn_of_local_senders(entry: &EntryInfo) {
+    if entry.blocks_local_senders {
+        print::remark(format!(
+            "warning: the entry {} for {} also blocks accounts of this server",
+            entry.sender,
+            Scope::of(entry.scope.as_deref()).name()
+        ));
+    }
 }
 
 async fn remove(client: &Client, entry: EntryArgs) -> Outcome {
@@ -133,21 +163,30 @@ async fn remove(client: &Client, entry: EntryArgs) -> Outcome {
     Ok(())
 }
 
+async fn read_entries(
+    client: &Client,
+    scope: Scope<'_>,
+    query: EntriesQuery,
+) -> Outcome<Vec<ApiAnswer<EntryInfo>>> {
+    let query = &Query(query);
+    match scope {
+        Scope::Server => call(client, &calls::LIST_OF_SERVER, [], query).await,
+        Scope::Domain(name) => call(client, &calls::LIST_OF_DOMAIN, [name], query).await,
+        Scope::Account(name) => call(client, &calls::LIST_OF_ACCOUNT, [name], query).await,
+    }
+}
+
 async fn list(client: &Client, scope: Scope<'_>, json: bool) -> Outcome {
-    let list = match scope {
-        Scope::Server => call(client, &calls::LIST_OF_SERVER, [], &Query::default()).await?,
-        Scope::Domain(name) => {
-            call(client, &calls::LIST_OF_DOMAIN, [name], &Query::default()).await?
-        }
-        Scope::Account(name) => {
-            call(client, &calls::LIST_OF_ACCOUNT, [name], &Query::default()).await?
-        }
-    };
+    let list = read_entries(client, scope, EntriesQuery::default()).await?;
     print_list(&list, json, |entry| {
         let scope = Scope::of(entry.scope.as_deref()).name();
         let author = only_if(entry.by_user, "\tby the user");
         format!("{}\t{}\t{scope}{author}", word(entry.access), entry.sender)
     });
+
+    for entry in &list {
+        warn_of_local_senders(entry);
+    }
     Ok(())
 }
 

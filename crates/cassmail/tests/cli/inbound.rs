@@ -252,3 +252,32 @@ fn the_status_says_if_subjects_get_no_tag() {
     assert!(status.done().starts_with("mode mark;"), "{status:?}");
     assert!(status.done().ends_with("cassmail inbound marked subject\n"));
 }
+
+#[test]
+fn block_and_list_warn_of_entries_that_fit_accounts_of_this_server() {
+    const WARNING: &str = "also blocks accounts of this server";
+    let server = SERVED.furnished();
+    typed(&server, "domain add lab.here.example").done();
+    typed(&server, "domain add mail.other.example").done();
+
+    for (entry, is_warned) in [
+        ("@LAB.here.example --for here.example", true),
+        ("other.example --for bob@here.example", true),
+        ("carol@here.example --for bob@here.example", true),
+        ("kim@lab.here.example --for here.example", true),
+        ("kim@other.example --for here.example", false),
+        ("bob@here.example --for bob@here.example", false),
+        ("bob@here.example --for here.example", false),
+        ("here.example --for here.example", false),
+        ("here.example --for lab.here.example", false),
+        ("far.example --for here.example", false),
+        ("here.example", false),
+    ] {
+        let result = typed(&server, &format!("inbound block {entry}"));
+        result.done();
+        assert_eq!(result.stderr.contains(WARNING), is_warned, "{entry}");
+    }
+
+    let warnings = typed(&server, "inbound list").stderr;
+    assert_eq!(warnings.matches(WARNING).count(), 4, "{warnings}");
+}

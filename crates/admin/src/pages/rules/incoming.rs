@@ -165,6 +165,9 @@ fn table(user: &PageUser, list: &ListQuery, entries: &[EntryInfo]) -> Markup {
         let access = match (entry.access, entry.by_user) {
             (EntryAccess::Allow, false) => "allowed",
             (EntryAccess::Allow, true) => "allowed by the user",
+            (EntryAccess::Block, false) if entry.blocks_local_senders => {
+                "blocked, also from this server"
+            }
             (EntryAccess::Block, false) => "blocked",
             (EntryAccess::Block, true) => "blocked by the user",
         };

@@ -2,6 +2,7 @@
 
 mod inbound;
 mod live_status;
+mod local_blocks;
 mod mailboxes;
 mod queue;
 mod stuck_mail;
