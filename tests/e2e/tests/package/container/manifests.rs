@@ -70,13 +70,22 @@ impl Manifests {
 
     /// Whether the pods of the object of this kind have all labels of a selector.
     pub(super) fn selects(&self, selector: &Value, kind: &str) -> bool {
-        let labels = &self.object(kind)["spec"]["template"]["metadata"]["labels"];
+        let labels = &self.pod_template(kind)["metadata"]["labels"];
         let mut wanted = selector.as_object().expect("labels").iter();
         wanted.all(|(name, value)| labels[name] == *value)
     }
 
-    fn pod(&self, kind: &str) -> &Value {
-        &self.object(kind)["spec"]["template"]["spec"]
+    /// The specification of the pods of the object of this kind.
+    pub(super) fn pod(&self, kind: &str) -> &Value {
+        &self.pod_template(kind)["spec"]
+    }
+
+    fn pod_template(&self, kind: &str) -> &Value {
+        let spec = &self.object(kind)["spec"];
+        match kind {
+            "CronJob" => &spec["jobTemplate"]["spec"]["template"],
+            _ => &spec["template"],
+        }
     }
 
     /// Creates the volumes of a pod and sets its kernel parameters; returns its container.

@@ -28,6 +28,14 @@ const SEND: &str = r"printf 'Subject: hello\r\n\r\nIt works.\r\n' | curl -sS smt
 const FETCH: &str =
     "curl -sS --insecure --user 'ann@clinic.example:three blue trams' pop3s://127.0.0.1:995/1";
 
+/// The manifests of the first data center of a cluster.
+const CASSANDRA_FILES: [&str; 4] = [
+    "service.yaml",
+    "cassandra.yaml",
+    "cassandra-init.yaml",
+    "cassandra-scrub.yaml",
+];
+
 /// The addresses of Cassandra in the test; no other test uses them.
 const NET: &str = "240";
 
@@ -83,19 +91,31 @@ fn the_manifests_follow_the_schemas_of_kubernetes() {
 }
 
 #[test]
-fn the_service_and_the_budget_select_the_servers_and_not_the_job() {
+fn the_service_and_the_budget_select_the_servers_and_not_the_jobs() {
     if !manifests::can_be_read() {
         return;
     }
     let embedded = Manifests::read(&["service.yaml", "embedded.yaml"]);
-    let cassandra = Manifests::read(&["service.yaml", "cassandra.yaml", "cassandra-init.yaml"]);
+    let cassandra = Manifests::read(&CASSANDRA_FILES);
     let service = &embedded.object("Service")["spec"]["selector"];
     assert!(embedded.selects(service, "StatefulSet"));
     let budget = &cassandra.object("PodDisruptionBudget")["spec"]["selector"]["matchLabels"];
     for selector in [service, budget] {
         assert!(cassandra.selects(selector, "Deployment"));
         assert!(!cassandra.selects(selector, "Job"));
+        assert!(!cassandra.selects(selector, "CronJob"));
     }
+}
+
+#[test]
+fn the_pods_of_scrub_and_init_differ_only_in_their_arguments() {
+    if !manifests::can_be_read() {
+        return;
+    }
+    let manifests = Manifests::read(&CASSANDRA_FILES);
+    let mut expected = manifests.pod("Job").clone();
+    expected["containers"][0]["args"] = serde_json::json!(["scrub"]);
+    assert_eq!(*manifests.pod("CronJob"), expected);
 }
 
 /// A machine that can build the image and read the manifests.
@@ -115,7 +135,7 @@ fn the_pod_with_the_embedded_store_passes_its_probes_and_keeps_mail() {
 }
 
 #[test]
-fn on_cassandra_the_job_creates_the_tables_and_a_pod_passes_its_probes_and_keeps_mail() {
+fn on_cassandra_the_job_creates_the_tables_a_pod_keeps_mail_and_the_cron_job_scrubs() {
     if !installed("java") || !installed("mvn") {
         return skip("Java or Maven is not installed");
     }
@@ -123,9 +143,10 @@ fn on_cassandra_the_job_creates_the_tables_and_a_pod_passes_its_probes_and_keeps
         return;
     };
     let image = Image::build(&machine);
-    let manifests = Manifests::read(&["service.yaml", "cassandra.yaml", "cassandra-init.yaml"]);
+    let manifests = Manifests::read(&CASSANDRA_FILES);
     let pod = manifests.create_pod(&image, "Deployment");
     let job = manifests.create_pod(&image, "Job");
+    let scrub = manifests.create_pod(&image, "CronJob");
     pod.administer("cassmail config check");
 
     let mut install = std::process::Command::new(settings::lab());
@@ -139,5 +160,6 @@ fn on_cassandra_the_job_creates_the_tables_and_a_pod_passes_its_probes_and_keeps
     ));
     job.run_to_end().assert_success();
     assert_mail_outlives(&pod, || manifests.probe(&machine, "Deployment"));
+    scrub.run_to_end().assert_success();
     machine.typed(&format!("{lab} wipe --net {NET}"));
 }
