@@ -9,6 +9,9 @@ use crate::verdicts::Verdicts;
 const DOCUMENT_PATH: &str = "../../docs/engineering/differences.md";
 const SECTION: &str = "## Sending beside Postfix\n";
 
+/// A comment, then a paragraph with the cases of each row of the section.
+const CASES: &str = include_str!("../differences.txt");
+
 /// The verdicts of cassmail, compared with the table of those of Postfix.
 #[derive(Debug)]
 pub struct Comparison {
@@ -83,12 +86,13 @@ impl fmt::Display for Comparison {
 }
 
 impl Reason {
-    /// Reads `| cassmail | Postfix | why | cases |`; none for other lines and for the heading.
-    fn parse(line: &str) -> Option<Self> {
-        let cells: Vec<&str> = line.strip_prefix('|')?.split('|').collect();
-        let [cassmail, postfix, _why, cases, ""] = cells.as_slice() else {
+    /// Reads `| cassmail | Postfix | why |` and its cases; none if the paragraph is of another row.
+    fn parse(row: &str, paragraph: &str) -> Option<Self> {
+        let cells: Vec<&str> = row.strip_prefix('|')?.split('|').collect();
+        let [cassmail, postfix, why, ""] = cells.as_slice() else {
             return None;
         };
+        let (first_words, cases) = paragraph.split_once('\n')?;
         let patterns = |cell: &str| -> Vec<String> {
             let in_backticks = cell.split('`').skip(1).step_by(2);
             in_backticks.map(str::to_owned).collect()
@@ -96,9 +100,9 @@ impl Reason {
         let reason = Self {
             cassmail: patterns(cassmail),
             postfix: patterns(postfix),
-            cases: patterns(cases),
+            cases: cases.split_whitespace().map(str::to_owned).collect(),
         };
-        (!reason.cases.is_empty()).then_some(reason)
+        why.trim().starts_with(first_words).then_some(reason)
     }
 
     fn explains(&self, [name, ours, theirs]: &[&str; 3]) -> bool {
@@ -111,7 +115,20 @@ fn reasons() -> Vec<Reason> {
     let page = fs::read_to_string(DOCUMENT_PATH).expect("the page is part of the sources");
     let (_, section) = page.split_once(SECTION).expect("the section is there");
     let section = section.split("\n## ").next().unwrap_or_default();
-    section.lines().filter_map(Reason::parse).collect()
+    let is_row = |line: &&str| line.starts_with("| ") && !line.starts_with("| cassmail |");
+    let rows: Vec<&str> = section.lines().filter(is_row).collect();
+    let paragraphs: Vec<&str> = CASES.split("\n\n").skip(1).collect();
+    assert_eq!(
+        rows.len(),
+        paragraphs.len(),
+        "each row needs a paragraph in differences.txt"
+    );
+
+    let parse = |(row, paragraph)| {
+        let parsed = Reason::parse(row, paragraph);
+        parsed.unwrap_or_else(|| panic!("differences.txt has another reason in place of {row}"))
+    };
+    rows.into_iter().zip(paragraphs).map(parse).collect()
 }
 
 /// Whether a whole text matches a pattern as in a shell: `*` is any text, `{a,b}` is one of both.
@@ -151,7 +168,9 @@ mod tests {
 
     #[test]
     fn a_reason_explains_only_its_verdicts_in_its_cases() {
-        let reason = Reason::parse("| `sent *` | `returned` | Why | `one/*` `two/*` |").unwrap();
+        let row = "| `sent *` | `returned` | Why it differs |";
+        assert!(Reason::parse(row, "Another reason\n    one/*").is_none());
+        let reason = Reason::parse(row, "Why\n    one/* two/*").unwrap();
         assert!(reason.explains(&["two/a", "sent to mx1 tls", "returned"]));
         assert!(!reason.explains(&["three/a", "sent to mx1 tls", "returned"]));
         assert!(!reason.explains(&["two/a", "lost", "returned"]));

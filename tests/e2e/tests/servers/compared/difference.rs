@@ -13,6 +13,9 @@ use super::reply::Reply;
 const DOCUMENT_PATH: &str = "../../docs/engineering/differences.md";
 const SECTION: &str = "## Beside Postfix and Dovecot\n";
 
+/// A comment, then a paragraph with the inputs of each row of the section.
+const INPUTS: &str = include_str!("differences.txt");
+
 /// An input that the servers treat differently.
 #[derive(Debug)]
 pub(super) struct Difference {
@@ -167,19 +170,31 @@ fn reasons() -> Vec<Reason> {
     let page = std::fs::read_to_string(DOCUMENT_PATH).expect("the page is there");
     let (_, section) = page.split_once(SECTION).expect("the section is there");
     let section = section.split("\n## ").next().unwrap_or_default();
-    section.lines().filter_map(reason).collect()
+    let is_row = |line: &&str| line.starts_with("| ") && !line.starts_with("| cassmail |");
+    let rows: Vec<&str> = section.lines().filter(is_row).collect();
+    let paragraphs: Vec<&str> = INPUTS.split("\n\n").skip(1).collect();
+    assert_eq!(
+        rows.len(),
+        paragraphs.len(),
+        "each row needs a paragraph in differences.txt"
+    );
+
+    let parse = |(row, paragraph)| {
+        let parsed = reason(row, paragraph);
+        parsed.unwrap_or_else(|| panic!("differences.txt has another reason in place of {row}"))
+    };
+    rows.into_iter().zip(paragraphs).map(parse).collect()
 }
 
-/// Reads `| cassmail | the other | why | inputs |`; the headings of tables have no inputs.
-fn reason(line: &str) -> Option<Reason> {
-    let cells: Vec<&str> = line.strip_prefix('|')?.split('|').map(str::trim).collect();
-    let [ours, theirs, _why, inputs, ""] = cells.as_slice() else {
+/// Reads `| cassmail | the other | why |` and its inputs; none if the paragraph is of another row.
+fn reason(row: &str, paragraph: &str) -> Option<Reason> {
+    let cells: Vec<&str> = row.strip_prefix('|')?.split('|').map(str::trim).collect();
+    let [ours, theirs, why, ""] = cells.as_slice() else {
         return None;
     };
-    let inputs = inputs.split('`').skip(1).step_by(2);
-    let inputs: Vec<String> = inputs.map(str::to_owned).collect();
-    (!inputs.is_empty()).then(|| Reason {
-        inputs,
+    let (first_words, inputs) = paragraph.split_once('\n')?;
+    why.starts_with(first_words).then(|| Reason {
+        inputs: inputs.split_whitespace().map(str::to_owned).collect(),
         ours: (*ours).to_owned(),
         theirs: (*theirs).to_owned(),
     })
@@ -194,6 +209,11 @@ fn matches(pattern: &str, text: &str) -> bool {
             ends.into_iter().any(|at| matches(rest, &left[at..]))
         }),
     }
+}
+
+#[test]
+fn each_row_of_the_page_has_its_inputs() {
+    assert!(reasons().iter().all(|reason| !reason.inputs.is_empty()));
 }
 
 #[test]

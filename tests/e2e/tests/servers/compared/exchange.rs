@@ -15,7 +15,7 @@ pub(super) struct Input {
     pub(super) turns: Vec<Vec<u8>>,
 }
 
-/// The prefix of this port's inputs in `docs/engineering/differences.md`.
+/// The prefix of this port's inputs in `differences.txt`.
 pub(super) fn label(port: Port) -> String {
     format!("{port:?}").to_lowercase()
 }
