@@ -19,6 +19,16 @@ const SERIES: [(Topology, &str); 3] = [
     (Topology::Separate, "separate machines, as a control"),
 ];
 
+/// Maximum share by which a separate machine may be faster or slower than the single one. Beyond
+/// it, the drift of the computer hides what a cluster loses.
+const MAX_CONTROL_DEVIATION: f64 = 0.1;
+
+const FAILED_CONTROL: &str = "\
+**The control has failed:** the throughput of separate machines is not in proportion to their
+number. These figures do not show how a cluster scales, so its factors and plots are left out.
+
+";
+
 /// A row of the table of costs: its name, its decimals, and its figure in one round.
 type CostRow = (&'static str, usize, fn(&Round) -> f64);
 
@@ -74,7 +84,7 @@ fn spread(result: &Throughput, work: Work, figure: fn(&Round) -> f64) -> Spread 
 
 impl Clusters {
     pub(super) fn sections(&self, conditions: &str, is_complete: bool) -> [Section; 2] {
-        let throughput = Section {
+        let mut throughput = Section {
             name: "machines",
             plots: vec![
                 ("scale-mails", self.throughput_plot(Work::Mails, "Mails")),
@@ -85,7 +95,7 @@ impl Clusters {
         };
         let [mails, polls] = [Work::Mails, Work::Polls].map(|it| self.costs(it, &COSTS).text());
         let main = self.costs(Work::Mails, &COSTS[..MAIN_COSTS]).text();
-        let costs = Section {
+        let mut costs = Section {
             name: "nodes",
             plots: vec![("scale-cost", self.cost_plot())],
             text: format!(
@@ -93,7 +103,31 @@ impl Clusters {
             ),
             is_complete,
         };
+
+        if self.has_failed_control() {
+            throughput.text.insert_str(0, FAILED_CONTROL);
+            throughput.plots.clear();
+            costs.plots.clear();
+        }
         [throughput, costs]
+    }
+
+    /// Whether the throughput of separate machines is out of proportion to that of a single one.
+    fn has_failed_control(&self) -> bool {
+        let Some((_, single)) = self.0.iter().find(|it| it.0.machines == 1) else {
+            return false;
+        };
+        let mut controls = self
+            .0
+            .iter()
+            .filter(|it| it.0.topology == Topology::Separate);
+        controls.any(|(shape, result)| {
+            [Work::Mails, Work::Polls].into_iter().any(|work| {
+                let expected = spread(single, work, Round::rate).median * f64::from(shape.machines);
+                let measured = spread(result, work, Round::rate).median;
+                (measured / expected - 1.0).abs() > MAX_CONTROL_DEVIATION
+            })
+        })
     }
 
     fn throughput(&self) -> Table {
@@ -113,7 +147,12 @@ impl Clusters {
             for work in [Work::Mails, Work::Polls] {
                 let rate = spread(result, work, Round::rate);
                 let base = smallest.map_or(rate, |it| spread(&it.1, work, Round::rate));
-                row.extend([rate.cell(0), format!("{:.2}", rate.median / base.median)]);
+                let times = if shape.topology != Topology::Separate && self.has_failed_control() {
+                    String::new()
+                } else {
+                    format!("{:.2}", rate.median / base.median)
+                };
+                row.extend([rate.cell(0), times]);
             }
             let rounds = result.mails.iter().chain(&result.polls);
             row.push(rounds.map(|it| it.failed).sum::<f64>().to_string());
@@ -235,6 +274,21 @@ mod tests {
             "|6|3|180(180to180)|1.80|",
             "|6|separate|550(550to550)|5.50|",
         ] {
+            assert!(table.contains(row), "{table}");
+        }
+    }
+
+    #[test]
+    fn a_failed_control_leaves_out_the_plots_and_the_factors_of_clusters() {
+        let mut clusters = clusters();
+        assert_eq!(clusters.sections("", true).map(|it| it.plots.len()), [2, 1]);
+
+        clusters.0.push(cluster(Shape::separate(3), [400.0; 3]));
+        let [throughput, costs] = clusters.sections("", true);
+        assert!(throughput.plots.is_empty() && costs.plots.is_empty());
+        assert!(throughput.text.starts_with(FAILED_CONTROL));
+        let table = throughput.text.replace(' ', "");
+        for row in ["|6|3|180(180to180)||", "|3|separate|400(400to400)|4.00|"] {
             assert!(table.contains(row), "{table}");
         }
     }
