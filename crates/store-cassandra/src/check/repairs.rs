@@ -231,6 +231,18 @@ mod tests {
     }
 
     #[test]
+    fn the_manual_raises_the_grace_period_of_exactly_the_tables_that_need_repairs() {
+        let manual = std::fs::read_to_string("../../docs/manual/cassandra-operation.md").unwrap();
+        let mut altered: Vec<&str> = manual
+            .lines()
+            .filter_map(|line| line.strip_prefix("    ALTER TABLE cassmail."))
+            .filter_map(|rest| rest.strip_suffix(" WITH gc_grace_seconds = 7776000;"))
+            .collect();
+        altered.sort_unstable();
+        assert_eq!(altered, tables::needing_repair());
+    }
+
+    #[test]
     fn a_cluster_whose_nodes_were_all_repaired_is_ok() {
         let all = OF_THREE_NODES.map(|ranges| row(1, ranges, ("forceRepair", "false")));
         assert_eq!(state(all.clone()), State::Ok);
