@@ -8,6 +8,11 @@ use super::table::{State, Table};
 const HEAD: &str = "\
 # RFC coverage
 
+This page covers SMTP, POP3, and their logins and TLS. cassmail also implements
+[SPF, DKIM and DMARC](../manual/incoming-mail.md), and is a client of
+[ACME](../manual/certificates.md) and [LDAP](../manual/ldap.md). Their RFCs are not tracked by
+section; [`others.toml`](../rfc/others.toml) lists them with the other RFCs that the sources cite.
+
 `cargo xtask docs` generates this page from `docs/rfc`, which has the status of every section. The
 number of an RFC links to its file, where some implemented sections have a remark on their limits.
 To find the code and the tests of a section, search for it: `git grep 'RFC 5321 4.1.1.4'`.
