@@ -18,6 +18,15 @@ pub(crate) enum RawValue {
 }
 
 impl RawValue {
+    /// A text value. A private key in place of its path is dropped here, so that no error or log
+    /// line can quote it.
+    pub(crate) fn from_text(text: &str) -> Self {
+        if text.contains("PRIVATE KEY-----") {
+            return Self::Other("a private key; save it in a file, and name that file");
+        }
+        Self::Text(text.to_owned())
+    }
+
     pub(crate) fn text(&self) -> Option<&str> {
         match self {
             Self::Text(text) => Some(text),
@@ -78,7 +87,7 @@ fn quoted(f: &mut std::fmt::Formatter<'_>, text: &str) -> std::fmt::Result {
 
 pub(crate) fn raw(value: &DeValue<'_>) -> RawValue {
     match value {
-        DeValue::String(text) => RawValue::Text(text.to_string()),
+        DeValue::String(text) => RawValue::from_text(text),
         DeValue::Boolean(value) => RawValue::Boolean(*value),
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix()).map_or(
             RawValue::Other("a number that is too large"),

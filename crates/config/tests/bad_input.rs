@@ -669,3 +669,16 @@ fn more_than_eight_block_lists_are_refused() {
         "cassmail.toml:2: inbound.block_lists: expected at most 8 lists, got 9"
     );
 }
+
+#[test]
+fn a_private_key_in_place_of_its_path_is_refused_and_not_quoted() {
+    let key = "-----BEGIN EC PRIVATE KEY-----\nc2VjcmV0\n-----END EC PRIVATE KEY-----\n";
+
+    let in_file = errors(&format!("[tls]\nkey = \"\"\"{key}\"\"\""));
+    let in_variable = variable("CASSMAIL_TLS__KEY", key).unwrap_err().to_string();
+
+    for error in [in_file, in_variable] {
+        assert!(error.contains("got a private key; save it"), "{error}");
+        assert!(!error.contains("c2VjcmV0"), "{error}");
+    }
+}
