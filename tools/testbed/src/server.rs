@@ -175,6 +175,11 @@ impl Server {
         self.setup.run(words, input)
     }
 
+    /// An administrative command that the caller runs, for example in a terminal.
+    pub fn prepared_command(&self, words: &[&str]) -> Command {
+        self.setup.cassmail.command(words)
+    }
+
     /// Starts a server that accepts POP3 passwords in clear.
     pub fn plain() -> Self {
         Self::start(Options {

@@ -126,6 +126,9 @@ pub(crate) enum TokenCommand {
     Revoke {
         /// ID of the token
         id: String,
+        /// Do not ask about the tokens that this token has created; they stay valid
+        #[arg(long)]
+        yes: bool,
     },
 }
 

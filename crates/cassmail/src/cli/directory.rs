@@ -29,6 +29,9 @@ pub(crate) enum DomainCommand {
         old: String,
         /// New name
         new: String,
+        /// Do not ask for confirmation; scripts are never asked
+        #[arg(long)]
+        yes: bool,
     },
     /// Show a domain, and count its accounts, aliases and messages
     Show {
@@ -178,6 +181,9 @@ pub(crate) struct RetentionArgs {
     /// Keep only the newest messages up to SIZE, such as 2GiB; none or default as above
     #[arg(long = "keep-size", value_name = "SIZE")]
     pub(crate) size: Option<String>,
+    /// Do not ask for confirmation; scripts are never asked
+    #[arg(long)]
+    pub(crate) yes: bool,
 }
 
 impl RetentionArgs {

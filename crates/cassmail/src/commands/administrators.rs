@@ -142,14 +142,14 @@ pub(crate) async fn token(client: &Client, command: TokenCommand) -> Outcome {
             let list = read_all(client, &tokens::LIST, |one| &one.id).await?;
             print_list(&list, json, token_line);
         }
-        TokenCommand::Revoke { id } => revoke_token(client, &id).await?,
+        TokenCommand::Revoke { id, yes } => revoke_token(client, &id, yes).await?,
     }
     Ok(())
 }
 
 /// Revokes a token. Those that it has created stay unless a person says otherwise: scripts renew
 /// their token in this way.
-async fn revoke_token(client: &Client, id: &str) -> Outcome {
+async fn revoke_token(client: &Client, id: &str, yes: bool) -> Outcome {
     call(client, &tokens::REVOKE, [id], &()).await?;
     print::remark(format!("token {id} revoked"));
     let mut created = read_all(client, &tokens::LIST, |one| &one.id)
@@ -162,7 +162,8 @@ async fn revoke_token(client: &Client, id: &str) -> Outcome {
             "warning: it has created token {id} ({label}), which still works"
         ));
     }
-    if !created.is_empty() && can_ask() && is_confirmed("Revoke what it has created, too?") {
+    if !created.is_empty() && !yes && can_ask() && is_confirmed("Revoke what it has created, too?")
+    {
         for id in created.iter().map(|token| &token.id) {
             call(client, &tokens::REVOKE, [id], &()).await?;
             print::remark(format!("token {id} revoked"));

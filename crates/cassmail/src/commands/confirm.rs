@@ -31,11 +31,12 @@ pub(super) fn confirm_removal(what: &str) -> Outcome {
 }
 
 /// Tells a person at the terminal what a change would do that cannot be undone, and fails unless
-/// they confirm it. `effects` asks the server.
+/// they confirm it, or have given `--yes`. `effects` asks the server.
 pub(super) async fn confirm_effects(
+    yes: bool,
     effects: impl Future<Output = Outcome<ApiAnswer<Effects>>>,
 ) -> Outcome {
-    if !can_ask() {
+    if yes || !can_ask() {
         return Ok(());
     }
     let warnings = effects.await?.typed.warnings;

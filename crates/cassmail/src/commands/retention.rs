@@ -45,7 +45,8 @@ fn limits(rule: Option<&RetentionInfo>) -> [Option<u64>; 3] {
 /// Changes the rule of a domain, and prints it if it can be read.
 pub(super) async fn set_of_domain(client: &Client, name: &str, args: &RetentionArgs) -> Outcome {
     let new = change(args)?;
-    confirm_effects(call(client, &effects::OF_DOMAIN_RETENTION, [name], &new)).await?;
+    let effects = call(client, &effects::OF_DOMAIN_RETENTION, [name], &new);
+    confirm_effects(args.yes, effects).await?;
     call(client, &SET_OF_DOMAIN, [name], &new).await?;
     if let Ok(domain) = call(client, &domains::SHOW, [name], &()).await {
         print_rule(name, domain.retention.as_ref(), domain.retention_mode);
@@ -56,7 +57,8 @@ pub(super) async fn set_of_domain(client: &Client, name: &str, args: &RetentionA
 /// Changes the rule of an account, and prints it if it can be read.
 pub(super) async fn set_of_account(client: &Client, name: &str, args: &RetentionArgs) -> Outcome {
     let new = change(args)?;
-    confirm_effects(call(client, &effects::OF_ACCOUNT_RETENTION, [name], &new)).await?;
+    let effects = call(client, &effects::OF_ACCOUNT_RETENTION, [name], &new);
+    confirm_effects(args.yes, effects).await?;
     call(client, &SET_OF_ACCOUNT, [name], &new).await?;
     if let Ok(account) = call(client, &accounts::SHOW, [name], &()).await {
         print_rule(name, account.retention.as_ref(), account.retention_mode);

@@ -34,7 +34,9 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
             };
             add_domain(client, new).await?;
         }
-        cli::DomainCommand::Rename { old, new } => rename_domain(client, &old, new).await?,
+        cli::DomainCommand::Rename { old, new, yes } => {
+            rename_domain(client, &old, new, yes).await?;
+        }
         cli::DomainCommand::Show { name, json } => super::show::domain(client, &name, json).await?,
         cli::DomainCommand::List {
             search,
@@ -193,9 +195,9 @@ async fn add_domain(client: &Client, new: NewDomain) -> Outcome {
     Ok(())
 }
 
-async fn rename_domain(client: &Client, old: &str, new: String) -> Outcome {
+async fn rename_domain(client: &Client, old: &str, new: String, yes: bool) -> Outcome {
     let to = Json(domains::Renaming { to: new });
-    confirm_effects(call(client, &effects::OF_RENAMING, [old], &to)).await?;
+    confirm_effects(yes, call(client, &effects::OF_RENAMING, [old], &to)).await?;
     let moved = call(client, &domains::RENAME, [old], &to).await?;
     let domains::Renaming { to: new } = to.0;
     let counts = address_counts(moved.accounts, moved.aliases);

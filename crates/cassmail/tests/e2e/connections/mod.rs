@@ -10,3 +10,4 @@ mod proxy;
 mod public_port;
 mod reload;
 mod socket;
+mod terminal;
