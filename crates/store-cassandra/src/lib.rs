@@ -34,10 +34,7 @@
 //! | how is an older schema upgraded? | `schema/migrate.rs`, `schema/finish.rs` |
 //! | what does a store promise? | the traits of `cassmail-store` |
 //!
-//! Why it works without agreement: IDs come from the caller; everything that belongs to a message
-//! is written no later than the time of its ID and deleted one microsecond after it, so a replay
-//! never wins over a deletion; a listing row is written once and deleted once; a write that timed
-//! out may have happened and is never rolled back.
+//! `docs/engineering/cluster-design.md` explains why this works without agreement.
 //!
 //! Not here on purpose: a clock (it is passed in), protocols, conditional statements.
 //!

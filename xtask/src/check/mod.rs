@@ -9,6 +9,7 @@ mod metadata;
 mod pitfalls;
 mod profiles;
 mod receipts;
+mod schema_tables;
 mod sources;
 
 use anyhow::{Result, bail};
@@ -45,6 +46,7 @@ pub(crate) fn sources() -> Result<()> {
     faults.extend(links::faults()?);
     faults.extend(pitfalls::faults()?);
     faults.extend(alerts::faults()?);
+    faults.extend(schema_tables::faults()?);
     if faults.is_empty() {
         say("the sources follow the rules of the project");
         return docs::check_coverage();
