@@ -3,6 +3,7 @@ name: CI
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
   schedule:
     - cron: "17 3 * * 1"
@@ -39,3 +40,47 @@ jobs:
         run: .ci/run --full
       - if: env.FULL == 'true'
         run: cargo install --locked cargo-deny && cargo deny check advisories
+
+  package:
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # The system on which the tests build and install the package.
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: cargo xtask package
+      - name: Check that the tag names this version, and write the checksums
+        working-directory: target/package
+        run: |
+          ls "cassmail_${GITHUB_REF_NAME#v}_amd64.deb"
+          sha256sum -- *.deb > SHA256SUMS
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: target/package
+          if-no-files-found: error
+
+  # A job of its own, so that no build script runs with the right to write.
+  release:
+    needs: [ci, package]
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - name: Attach the packages and their checksums to the release
+        run: |
+          sha256sum --check SHA256SUMS
+          if ! gh release view "$GITHUB_REF_NAME"; then
+            changelog="$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md"
+            gh release create "$GITHUB_REF_NAME" --verify-tag --notes "Changes: $changelog"
+          fi
+          gh release upload "$GITHUB_REF_NAME" --clobber ./*.deb SHA256SUMS
