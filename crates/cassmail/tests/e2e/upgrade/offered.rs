@@ -29,6 +29,11 @@ fn the_interfaces_of_71f88f0_still_work() {
     check_interfaces("71f88f0");
 }
 
+#[test]
+fn the_interfaces_of_4371a68_still_work() {
+    check_interfaces("4371a68");
+}
+
 fn check_interfaces(version: &str) {
     let released = read(&folder(version).join("surface.json"));
     let missing = [

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cassmail_testbed::{
     Configuration, Maildrop, Port, Record, Server, Wire, run, serve_names, set_mode,
@@ -107,6 +107,37 @@ pub(crate) fn log_in_with_old_hashes(server: &Server, expected: &Value) {
     for account in texts(&expected["old_hashes"]) {
         listed(server, account, text(&expected["old_password"]));
     }
+}
+
+/// Each message in the trash is listed and can be restored, unless it has expired by now.
+pub(crate) fn restore_trash(server: &Server, expected: &Value) {
+    for (account, entries) in expected["trash"].as_object().into_iter().flatten() {
+        let listing = server.answer(
+            &["trash", "list", account, "--headers", "subject", "--json"],
+            "",
+        );
+        let listed: Vec<Value> = listing
+            .lines()
+            .map(|line| serde_json::from_str(line).expect("it prints JSON"))
+            .collect();
+
+        for entry in entries.as_array().expect("a list") {
+            if time_until(&entry["kept_until"]) > COMMAND_TIMEOUT {
+                let is_listed = listed
+                    .iter()
+                    .any(|line| missing(entry, line, account).is_empty());
+                assert!(is_listed, "{entry} is not in {listing}");
+                server.administer(&["trash", "restore", account, text(&entry["id"])], "");
+            }
+        }
+    }
+}
+
+/// The time from now until these seconds since 1970; zero if they have passed.
+#[expect(clippy::disallowed_methods, reason = "the data have a real age")]
+pub(crate) fn time_until(seconds: &Value) -> Duration {
+    let time = UNIX_EPOCH + Duration::from_secs(seconds.as_u64().expect("a time"));
+    time.duration_since(SystemTime::now()).unwrap_or_default()
 }
 
 /// Everything that was expected is there. More is allowed, since later versions add fields.

@@ -26,6 +26,11 @@ fn a_released_script_works_on_the_store_of_71f88f0() {
     run_script("71f88f0");
 }
 
+#[test]
+fn a_released_script_works_on_the_store_of_4371a68() {
+    run_script("4371a68");
+}
+
 fn run_script(version: &str) {
     let place = tempfile::tempdir().expect("a temporary folder");
     unpack(&folder(version).join("embedded/data.tar.gz"), place.path());

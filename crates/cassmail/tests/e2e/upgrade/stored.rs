@@ -5,7 +5,8 @@ use serde_json::Value;
 
 use super::released::{
     CONFIGURATION, SENDING, SETTINGS, compare, compare_sending_and_imports, folder,
-    log_in_with_old_hashes, missing, read, sending_settings, text, unpack, write_secret,
+    log_in_with_old_hashes, missing, read, restore_trash, sending_settings, text, time_until,
+    unpack, write_secret,
 };
 
 #[test]
@@ -28,6 +29,11 @@ fn the_embedded_store_of_71f88f0_opens_completely() {
     check_store_with_queue("71f88f0");
 }
 
+#[test]
+fn the_embedded_store_of_4371a68_opens_completely() {
+    check_store_with_queue("4371a68");
+}
+
 fn check_store_with_queue(version: &str) {
     let released = folder(version).join("embedded");
     let expected = read(&released.join("expected.json"));
@@ -40,6 +46,7 @@ fn check_store_with_queue(version: &str) {
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
     log_in_with_old_hashes(&server, &expected);
+    restore_trash(&server, &expected);
     for (id, entry) in expected["queue"].as_object().expect("entries") {
         check_queue_entry(&server, id, entry);
     }
@@ -55,13 +62,11 @@ fn check_queue_entry(server: &Server, id: &str, entry: &Value) {
         let missing = fields.map(|field| missing(&entry[field], &found[field], field));
         assert_eq!(missing.concat(), [""; 0], "{id}");
     } else {
-        assert!(has_expired(entry), "{id}: {}", shown.stderr);
+        assert!(
+            time_until(&entry["expires_at"]).is_zero(),
+            "{id}: {}",
+            shown.stderr
+        );
         server.logged(text(&entry["message"]), 0);
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "the data have a real age")]
-fn has_expired(entry: &Value) -> bool {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    entry["expires_at"].as_u64().expect("a time") <= now.expect("after 1970").as_secs()
 }
