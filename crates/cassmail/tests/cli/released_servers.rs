@@ -17,13 +17,16 @@ fn marked<'a>(recording: &'a str, mark: &str) -> Vec<&'a str> {
 
 /// Expects the recorded requests in their order, and gives the recorded answers.
 fn serve(socket: &UnixListener, recording: &str) {
-    let connections = socket.incoming().map(|one| BufReader::new(one.unwrap()));
+    let connections = socket
+        .incoming()
+        .map(|stream| BufReader::new(stream.unwrap()));
     // A command first connects without a request, to see whether a server runs.
     let requests = connections.filter_map(|mut connection| {
         let lines = connection.by_ref().lines().map(Result::unwrap);
         let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
         (!head.is_empty()).then(|| (head.join("\n"), connection))
     });
+
     for (exchange, (head, mut connection)) in marked(recording, "> ").iter().zip(requests) {
         let (request, _) = head.split_once("HTTP/").unwrap();
         let Some(answer) = exchange.strip_prefix(request) else {
@@ -33,6 +36,7 @@ fn serve(socket: &UnixListener, recording: &str) {
             let mut body = vec![0; length.parse().unwrap()];
             connection.read_exact(&mut body).unwrap();
         }
+
         let (status, body) = answer.split_once(' ').unwrap_or((answer, ""));
         let answer = format!("HTTP/1.0 {status} \r\n\r\n{body}");
         connection.get_mut().write_all(answer.as_bytes()).unwrap();
@@ -45,6 +49,7 @@ fn replay(recording: &str) {
     let socket = UnixListener::bind(folder.path().join("admin.sock")).unwrap();
     let answers = recording.to_owned();
     std::thread::spawn(move || serve(&socket, &answers));
+
     for case in recording.strip_prefix("$ ").unwrap().split("\n$ ") {
         let words: Vec<_> = case.lines().next().unwrap().split(' ').collect();
         let input = if words.contains(&"import") {
@@ -54,6 +59,7 @@ fn replay(recording: &str) {
         };
         let mut command = cassmail(&words);
         let result = run_with(command.arg("--data").arg(folder.path()), input.as_bytes());
+
         for (mark, printed) in [("2 ", &result.stderr), ("1 ", &result.stdout)] {
             let printed: Vec<_> = printed.lines().collect();
             assert_eq!(printed, marked(case, mark), "{words:?}");

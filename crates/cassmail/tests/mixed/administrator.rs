@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cassmail_testbed::{PASSWORD, Server};
 
-/// A command, and one that shows its result. `#` stands for a new number. Each record has several
-/// settings here; the first three are members of sets, and so all their numbers stay.
+/// Pairs of a command that changes a setting, and a command that shows the setting. `#` stands for
+/// a new number. Each record has several settings here.
 const CHANGES: [(&str, &str); 7] = [
     (
         "alias change team@set.example --add sam+#@set.example",
@@ -33,7 +33,9 @@ const CHANGES: [(&str, &str); 7] = [
     ),
     ("alias add @set.example sam+#@set.example", "alias list"),
 ];
-const SETS: usize = 3;
+
+/// This many of the first [`CHANGES`] add a member to a set, so their earlier numbers stay.
+const SET_CHANGES: usize = 3;
 
 /// The numbers that each setting has to show, by its place in [`CHANGES`].
 pub(crate) struct Administrator {
@@ -65,9 +67,11 @@ impl Administrator {
             self.changes += 1;
             let number = (7000 + self.changes).to_string();
             run(nodes[0], &command.replace('#', &number));
+
             let numbers = self.expected.entry(place).or_default();
-            numbers.retain(|_| place < SETS);
+            numbers.retain(|_| place < SET_CHANGES);
             numbers.push(number);
+
             self.check(nodes[1]);
             nodes.reverse();
         }
@@ -77,7 +81,7 @@ impl Administrator {
         for (&place, numbers) in &self.expected {
             let shown = run(node, CHANGES[place].1);
             assert!(
-                numbers.iter().all(|it| shown.contains(it)),
+                numbers.iter().all(|number| shown.contains(number)),
                 "{numbers:?}: {shown}"
             );
         }

@@ -34,8 +34,11 @@ impl Team {
             assert!(reply.expect("a reply").starts_with("250 "));
             self.messages.push(message);
         }
-        let new = &self.messages[self.messages.len() - SIZES.len()..];
-        fetch(polled, REMOVER, new).empty().expect("a removal");
+
+        let new_messages = &self.messages[self.messages.len() - SIZES.len()..];
+        fetch(polled, REMOVER, new_messages)
+            .empty()
+            .expect("a removal");
         fetch(polled, KEEPER, &self.messages);
     }
 }
@@ -43,9 +46,10 @@ impl Team {
 fn fetch(node: &Server, mailbox: &str, expected: &[Vec<u8>]) -> Maildrop {
     let mut maildrop = Maildrop::open(node.port(Port::Pop3), mailbox).expect("a login");
     let fetched = maildrop.retrieve_all().expect("the messages");
+
     assert_eq!(fetched.len(), expected.len());
     for message in expected {
-        assert!(fetched.iter().any(|one| one.ends_with(message)));
+        assert!(fetched.iter().any(|text| text.ends_with(message)));
     }
     maildrop
 }

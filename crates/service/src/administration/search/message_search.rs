@@ -29,35 +29,33 @@ impl TraceSearch {
     pub async fn find_messages(&self, criteria: &TraceCriteria) -> StoreResult<MessageHistories> {
         let mut filter = self.filter(criteria).await?;
         filter.is_wanted = is_transfer;
-        let page = self
-            .find_with(&filter, criteria.limit.saturating_mul(4).min(MAX_EVENTS))
-            .await?;
+        let max_events = criteria.limit.saturating_mul(4).min(MAX_EVENTS);
+        let page = self.find_with(&filter, max_events).await?;
+
         let mut view = self.view(criteria.visible.clone(), true).await?;
-        let (span, mut events) = (self.range(criteria), page.events);
-        let oldest: HashMap<_, _> = events
-            .iter()
-            .map(|one| (one.transferred(), one.id))
-            .collect();
-        events.retain(|one| one.transferred().is_none() || oldest[&one.transferred()] == one.id);
+        let time_range = self.range(criteria);
         let mut messages = Vec::new();
-        for (lookups, event) in (1..).zip(events) {
+        for (lookups, event) in (1..).zip(oldest_of_each_message(page.events)) {
             let more = Some(event.id);
             let mut history = Vec::new();
             if let Some(id) = event.transferred() {
                 history = self.history(id, view.as_mut()).await?;
             }
-            if history.iter().all(|one| one.id != event.id) {
+            if history.iter().all(|other| other.id != event.id) {
                 history.insert(0, event.clone());
             }
-            let is_older =
-                |one: &TraceEvent| one.id < event.id && span.finds(one) && filter.matches(one);
-            if !history.iter().any(is_older) {
+
+            let is_on_later_page = history.iter().any(|other| {
+                other.id < event.id && time_range.finds(other) && filter.matches(other)
+            });
+            if !is_on_later_page {
                 messages.push((event, history));
             }
             if messages.len() >= criteria.limit || lookups >= MAX_LOOKUPS {
                 return Ok(MessageHistories { messages, more });
             }
         }
+
         Ok(MessageHistories {
             messages,
             more: page.more,
@@ -65,12 +63,27 @@ impl TraceSearch {
     }
 }
 
+/// Keeps the oldest event of each message, and all events without a message. The events come newest
+/// first.
+fn oldest_of_each_message(mut events: Vec<TraceEvent>) -> Vec<TraceEvent> {
+    let oldest: HashMap<_, _> = events
+        .iter()
+        .map(|event| (event.transferred(), event.id))
+        .collect();
+    events
+        .retain(|event| event.transferred().is_none() || oldest[&event.transferred()] == event.id);
+    events
+}
+
 /// Whether a message has come or gone by SMTP, or was meant to.
 fn is_transfer(event: &TraceEvent) -> bool {
     match &event.kind {
         EventKind::Refused(refused) => refused.reverse_path.is_some(),
         _ => {
-            event.transferred().is_some() && event.details().is_none_or(|one| one.copy_of.is_none())
+            event.transferred().is_some()
+                && event
+                    .details()
+                    .is_none_or(|details| details.copy_of.is_none())
         }
     }
 }

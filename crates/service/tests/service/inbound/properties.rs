@@ -82,17 +82,16 @@ fn any_entry(random: &mut Random) -> Entry {
 
 impl Case {
     fn new(random: &mut Random) -> Self {
-        let (author, other, entry) = (
-            pick(random, &SENDERS),
-            pick(random, &SENDERS),
-            any_entry(random),
-        );
+        let author = pick(random, &SENDERS);
+        let other = pick(random, &SENDERS);
+        let entry = any_entry(random);
         let client = pick(random, &CLIENTS);
         let proved = if client == LIST {
             "a@list.example"
         } else {
             "a@shop.example"
         };
+
         Self {
             mode: pick(random, &[Mark, Enforce, Enforce]),
             client,
@@ -133,6 +132,7 @@ impl Case {
             &message(&self.header),
         )
         .await;
+
         match &reply[..9] {
             _ if node.maildrop(BOB).await.len() > before => {
                 if last_mark(node, BOB).await == PLAIN {
@@ -166,6 +166,7 @@ async fn more_evidence_against_a_message_never_gives_a_milder_result() {
             pick(random, &["x@also.example", "x@careful.example"]),
             case.header
         );
+
         let before = case.fate().await;
         for worse in worse {
             let after = worse.fate().await;
@@ -182,7 +183,9 @@ async fn the_settings_of_one_recipient_take_no_message_from_another() {
     for seed in 0..CASES {
         let random = &mut Random::new(seed);
         let alone = Case::new(random);
-        let (node, expected) = (alone.node().await, alone.fate().await);
+        let node = alone.node().await;
+        let expected = alone.fate().await;
+
         if let Some(keeps_copy) = pick(random, &[None, Some(true), Some(false)]) {
             forward(&node, CAROL, &["carol@far.example"], Some(keeps_copy)).await;
         }
@@ -192,9 +195,10 @@ async fn the_settings_of_one_recipient_take_no_message_from_another() {
             to: pick(random, &[&[DESK][..], &[BOB, CAROL], &[CAROL, BOB]]),
             ..alone
         };
-        let found = case.fate_at(&node).await;
+
+        let fate = case.fate_at(&node).await;
         if matches!(expected, Fate::Plain | Fate::Marked) {
-            assert_eq!(found, expected, "{seed} {case:?}");
+            assert_eq!(fate, expected, "{seed} {case:?}");
             let has_carol =
                 !node.maildrop(CAROL).await.is_empty() || !queued(&node).await.is_empty();
             assert!(has_carol || access == Block, "{seed} {case:?}");
@@ -213,6 +217,7 @@ async fn an_offered_entry_lets_the_message_through_and_no_forged_colleague() {
             continue;
         };
         offers += 1;
+
         let forged = Case {
             header: BOSS.to_owned(),
             action: 0,
