@@ -71,7 +71,7 @@ pub(super) fn on_one_node(runner: &TestRunner<'_>, programs: &Programs) -> Resul
 
 /// Rolling upgrades from released versions, on one node.
 pub(super) fn with_released_versions(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
-    for commit in released::with_older_schema()? {
+    for commit in released::COMMITS {
         let mixed = Step::tests(programs.test(BINARY, "mixed")?, &[])?.with(commit, |tests| {
             tests.env("CASSMAIL_RELEASED_BINARY", released::binary(commit));
         });

@@ -10,17 +10,8 @@ use xtask::command::{cargo, command, root, run as run_command};
 
 use super::runner::TestRunner;
 
-/// The commit and the schema of each released version that has a queue, which the test needs.
-const RELEASES: [(&str, usize); 2] = [("07305111", 11), ("71f88f07", 16)];
-
-/// The commits from which a rolling upgrade migrates the schema.
-pub(super) fn with_older_schema() -> Result<Vec<&'static str>> {
-    let files = fs::read_dir(root().join("crates/store-cassandra/src/schema"))?.flatten();
-    let migrations = files.filter(|file| file.path().extension().is_some_and(|it| it == "cql"));
-    let current = migrations.count();
-    let older = RELEASES.into_iter().filter(|(_, schema)| *schema < current);
-    Ok(older.map(|(commit, _)| commit).collect())
-}
+/// The commits of the last two releases, 0.3.0 and 0.4.0, from which a rolling upgrade is tested.
+pub(super) const COMMITS: [&str; 2] = ["71f88f07", "4371a68d"];
 
 /// Where the binary of a commit is after [`build`].
 pub(super) fn binary(commit: &str) -> PathBuf {
@@ -76,11 +67,6 @@ fn unpack(commit: &str, folder: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_upgrade_from_schema_11_is_tested() {
-        assert_eq!(with_older_schema().unwrap()[0], "07305111");
-    }
 
     #[test]
     fn a_missing_commit_is_reported_with_the_command_that_fetches_it() {

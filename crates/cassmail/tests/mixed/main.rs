@@ -1,4 +1,4 @@
-//! A rolling upgrade from a release with an older schema, on one keyspace of a real Cassandra.
+//! A rolling upgrade from a released version, on one keyspace of a real Cassandra.
 //!
 //! Fails unless `CASSMAIL_CASSANDRA` names a node, and `CASSMAIL_RELEASED_BINARY` the released
 //! program. It is one history with default times, which takes some minutes.
@@ -10,7 +10,7 @@ mod team;
 
 use std::time::Duration;
 
-use cassmail_testbed::{Server, settings};
+use cassmail_testbed::{ProgramResult, Server, settings};
 
 use crate::administrator::Administrator;
 use crate::cluster::{Cluster, OutgoingMail, deliver_and_fetch, signing_keys};
@@ -19,7 +19,8 @@ use crate::team::Team;
 
 #[test]
 fn mail_continues_through_a_rolling_upgrade() {
-    let (released, current) = (settings::released_binary(), settings::binary());
+    let released = settings::released_binary();
+    let current = settings::binary();
     let cluster = Cluster::created_by(&released);
     let mut outgoing = OutgoingMail::default();
     let mut first = cluster.start(&released);
@@ -38,7 +39,10 @@ fn mail_continues_through_a_rolling_upgrade() {
 
     // The first node is upgraded while it has mail to send.
     let migrated = cluster.run(&current, &["store", "migrate", "--yes"]);
-    migrated.assert_success();
+    let has_new_schema = !migrated
+        .assert_success()
+        .text()
+        .contains("the schema is up to date");
     first.restart_as(current.clone());
     for [one, other] in [[&first, &second], [&second, &first]] {
         deliver_and_fetch(one, other);
@@ -51,13 +55,8 @@ fn mail_continues_through_a_rolling_upgrade() {
     }
     changes_reach_the_other_version(&first, &second, "new");
     changes_reach_the_other_version(&second, &first, "old");
-    let refused = cluster.run(&current, &["store", "migrate", "--finish"]);
-    assert!(!refused.status.success());
-    assert!(
-        refused.stderr.contains("older version"),
-        "{}",
-        refused.stderr
-    );
+    let finish = cluster.run(&current, &["store", "migrate", "--finish"]);
+    assert_refused_if(has_new_schema, &finish, "older version");
 
     // The way back is still open.
     first.restart_as(released.clone());
@@ -79,9 +78,8 @@ fn mail_continues_through_a_rolling_upgrade() {
         finish.join().expect("a result").assert_success();
     });
     administrator.change_all([&first, &second]);
-    let refused = cluster.run(&released, &["domain", "list"]);
-    assert!(!refused.status.success());
-    assert!(refused.stderr.contains("at most "), "{}", refused.stderr);
+    let old_command = cluster.run(&released, &["domain", "list"]);
+    assert_refused_if(has_new_schema, &old_command, "at most ");
 
     first.restart_as(current);
     owner.check(&first);
@@ -97,6 +95,23 @@ fn mail_continues_through_a_rolling_upgrade() {
     let expected = ["early.example", "new.example", "old.example"];
     assert_eq!(cluster.paused_providers(), expected);
     outgoing.arrives_once(&cluster, [&first, &second]);
+}
+
+/// Versions with different schemas exclude each other at the end of an upgrade; others do not.
+#[track_caller]
+fn assert_refused_if(has_new_schema: bool, result: &ProgramResult, reason: &str) {
+    assert_eq!(
+        result.status.success(),
+        !has_new_schema,
+        "{}",
+        result.stderr
+    );
+    assert_eq!(
+        result.stderr.contains(reason),
+        has_new_schema,
+        "{}",
+        result.stderr
+    );
 }
 
 /// One node creates a signing key and pauses providers; the other finds the key, and resumes one.
