@@ -34,6 +34,31 @@ fn the_interfaces_of_4371a68_still_work() {
     check_interfaces("4371a68");
 }
 
+/// A filter that keeps its name but selects more misleads released programs. The first sign of that
+/// is a new description.
+#[test]
+fn released_query_parameters_keep_their_meaning() {
+    let description = description();
+    let released = read(Path::new("../../tests/upgrade/parameters.json"));
+
+    for (call, meanings) in entries(&released) {
+        let (verb, path) = call.split_once(' ').expect("a verb and a path");
+        let operation = &description["paths"][path][verb.to_lowercase()];
+        let parameters = operation["parameters"].as_array().expect("a list");
+        for (name, meaning) in entries(meanings) {
+            let parameter = parameters
+                .iter()
+                .find(|parameter| parameter["name"] == name);
+            assert_eq!(
+                parameter.map(|parameter| &parameter["description"]),
+                Some(meaning),
+                "{name} of {call}: a new meaning needs a new parameter; if only the wording has \
+                 changed, update tests/upgrade/parameters.json"
+            );
+        }
+    }
+}
+
 fn check_interfaces(version: &str) {
     let released = read(&folder(version).join("surface.json"));
     let missing = [
