@@ -102,7 +102,7 @@ impl fmt::Display for CopyFault {
                 )
             }
             Self::TrashDays => f.write_str(
-                "the days of the trash: skipped, the target needs: cassmail store migrate --finish",
+                "trash setting not copied; first run on the target: cassmail store migrate --finish",
             ),
             Self::Queued(id) => write!(f, "queue entry {id}: its message is damaged"),
             Self::Message {
