@@ -84,10 +84,13 @@ pub trait MessageWriter: Send {
     /// Makes the message durable, lists it for all its owners that exist, and queues it for its
     /// recipients at other servers; or does nothing.
     ///
-    /// *Promise*: with the receipt the whole body is on disk and every owner lists it, once,
-    /// whatever crashes afterwards. *Retry*: while a message with the same id exists, the same body
-    /// completes it and is answered with a receipt (it is not listed again for owners who removed
-    /// it, nor sent again), and another body is `Conflict`. Repeat a newly minted id only at once.
+    /// *Promise*: with the receipt the whole body is on disk and every owner gets the message,
+    /// once, whatever crashes afterwards. It is normally listed at once. On Cassandra, an owner
+    /// whose row could not be written lists it only after a sweep of the spool, and a data center
+    /// that was unreachable or too slow only after it has caught up.
+    /// *Retry*: while a message with the same id exists, the same body completes it and is answered
+    /// with a receipt (it is not listed again for owners who removed it, nor sent again), and
+    /// another body is `Conflict`. Repeat a newly minted id only at once.
     /// *Crash*: before the receipt, each owner has it whole or not at all; if it is queued, all
     /// owners get it. *Errors*: `Missing` when it has no owner that exists and no other recipient,
     /// for example since the last owner was removed meanwhile; `Unavailable(Full)`;
