@@ -70,7 +70,7 @@ pub mod connection {
     pub use crate::cluster::connection::{Connection, Page, Paging, Rows};
     pub use crate::cluster::driver::Driver;
     pub use crate::cluster::node_query::QueryError;
-    pub use crate::cluster::profiles::Profile;
+    pub use crate::cluster::profiles::ConsistencyProfile;
     pub use crate::rows::{BoundRow, Value};
     pub use crate::statements::Cql;
 

@@ -4,7 +4,7 @@
 //! is conditional, none uses a counter, none lets the server choose a time. Every column is named,
 //! at every level, since read repair fixes only what was read. The tests below check this.
 
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 
 /// Makes the list of statements, so that none can be without a profile and a reason.
 macro_rules! statements {
@@ -27,9 +27,9 @@ macro_rules! statements {
             }
 
             /// The profile that it runs with, unless the caller chooses another one.
-            pub fn profile(self) -> Profile {
+            pub fn profile(self) -> ConsistencyProfile {
                 match self {
-                    $(Self::$name => Profile::$profile,)+
+                    $(Self::$name => ConsistencyProfile::$profile,)+
                 }
             }
         }
@@ -662,7 +662,10 @@ mod tests {
             let text = words(cql.text());
             let is_over_bodies =
                 has(&text, &["FROM", "BLOB"]) || has(&text, &["FROM", "MBOX_BODY"]);
-            let is_walk = matches!(cql.profile(), Profile::Walk | Profile::WalkNearest);
+            let is_walk = matches!(
+                cql.profile(),
+                ConsistencyProfile::Walk | ConsistencyProfile::WalkNearest
+            );
             assert!(
                 !(is_over_bodies && is_walk && has(&text, &["D"])),
                 "{cql:?}"
@@ -718,13 +721,15 @@ mod tests {
         for &cql in Cql::ALL {
             let is_read = cql.text().starts_with("SELECT");
             let expected = match cql.profile() {
-                Profile::Read
-                | Profile::Nearest
-                | Profile::Walk
-                | Profile::WalkNearest
-                | Profile::Heal
-                | Profile::Proof => true,
-                Profile::Write | Profile::Majority | Profile::WriteLocal => false,
+                ConsistencyProfile::Read
+                | ConsistencyProfile::Nearest
+                | ConsistencyProfile::Walk
+                | ConsistencyProfile::WalkNearest
+                | ConsistencyProfile::Heal
+                | ConsistencyProfile::Proof => true,
+                ConsistencyProfile::Write
+                | ConsistencyProfile::Majority
+                | ConsistencyProfile::WriteLocal => false,
             };
             assert_eq!(is_read, expected, "{cql:?}");
         }
@@ -746,7 +751,9 @@ mod tests {
         for &cql in Cql::ALL {
             let is_walk = matches!(
                 cql.profile(),
-                Profile::Walk | Profile::WalkNearest | Profile::Heal
+                ConsistencyProfile::Walk
+                    | ConsistencyProfile::WalkNearest
+                    | ConsistencyProfile::Heal
             );
             assert!(is_walk || !cql.is_range(), "{cql:?}");
         }

@@ -19,7 +19,7 @@ use scylla::response::query_result::QueryResult;
 
 use crate::ClusterCondition;
 use crate::cluster::node_query::QueryError;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::topology::DataCenter;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
@@ -29,14 +29,14 @@ pub trait Connection: Send + Sync {
     /// Sends one statement, or several of one partition key as an unlogged batch.
     fn write<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         change: &'a [(Cql, BoundRow)],
     ) -> BoxFuture<'a, Result<(), ExecutionError>>;
 
     /// Reads one page.
     fn read<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         cql: Cql,
         values: &'a BoundRow,
         paging: Paging,

@@ -10,7 +10,7 @@ use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 
 use super::credentials::PasswordLogin;
-use super::profiles::{Profile, Profiles};
+use super::profiles::{ConsistencyProfile, Profiles};
 use crate::{OpenError, Options};
 
 /// Time between two keepalive requests on a connection.
@@ -55,7 +55,7 @@ impl OpenError {
 /// Connects to the nodes of the own data center.
 pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
     let connections = std::num::NonZeroUsize::MIN.saturating_add(1);
-    let profile = Profiles::new(options, Arc::default()).handle(Profile::Write);
+    let profile = Profiles::new(options, Arc::default()).handle(ConsistencyProfile::Write);
     let mut builder = SessionBuilder::new()
         .known_nodes(&options.contact_points)
         .pool_size(PoolSize::PerHost(connections))

@@ -20,7 +20,7 @@ use crate::cluster::connection::{Connection, Page, Paging, Rows};
 use crate::cluster::contact::{check_reachable, connect};
 use crate::cluster::full_disks::{DiskWatch, GossipRow, ReplicaNodes};
 use crate::cluster::node_query::{QueryError, query_node, rows_of};
-use crate::cluster::profiles::{Profile, Profiles};
+use crate::cluster::profiles::{ConsistencyProfile, Profiles};
 use crate::cluster::speculation::Speculation;
 use crate::cluster::topology::DataCenter;
 use crate::error::{OpenError, is_invalid};
@@ -61,7 +61,7 @@ impl Driver {
         }))
     }
 
-    fn statement(&self, cql: Cql, profile: Profile) -> PreparedStatement {
+    fn statement(&self, cql: Cql, profile: ConsistencyProfile) -> PreparedStatement {
         let mut statement = self.prepared[cql as usize].clone();
         statement.set_execution_profile_handle(Some(self.profiles.handle(profile)));
         statement
@@ -100,7 +100,7 @@ impl Driver {
 impl Connection for Driver {
     fn write<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         change: &'a [(Cql, BoundRow)],
     ) -> BoxFuture<'a, Result<(), ExecutionError>> {
         Box::pin(async move {
@@ -123,7 +123,7 @@ impl Connection for Driver {
 
     fn read<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         cql: Cql,
         values: &'a BoundRow,
         paging: Paging,

@@ -17,7 +17,7 @@ use futures_util::stream::FuturesUnordered;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::Deadline;
 use crate::error::Verb;
 use crate::queue::duty::QueueRole;
@@ -115,16 +115,20 @@ impl Core {
     /// This process, and the nodes whose heartbeats are stored: the living, those that ended in the
     /// last day, and those whose work is not finished yet.
     pub(crate) async fn known_nodes(&self, verb: Verb) -> StoreResult<Vec<KnownNode>> {
-        self.known_nodes_at(Profile::Read, verb).await
+        self.known_nodes_at(ConsistencyProfile::Read, verb).await
     }
 
     /// Returns [`Core::known_nodes`], including the heartbeats that only other data centers have.
     /// Fails while a data center is unreachable.
     pub(crate) async fn known_nodes_everywhere(&self, verb: Verb) -> StoreResult<Vec<KnownNode>> {
-        self.known_nodes_at(Profile::Heal, verb).await
+        self.known_nodes_at(ConsistencyProfile::Heal, verb).await
     }
 
-    async fn known_nodes_at(&self, level: Profile, verb: Verb) -> StoreResult<Vec<KnownNode>> {
+    async fn known_nodes_at(
+        &self,
+        level: ConsistencyProfile,
+        verb: Verb,
+    ) -> StoreResult<Vec<KnownNode>> {
         let mut beats = self.read_beats(level, verb).await?;
         let own = self.membership.heartbeat(self.wall_millis());
         // In its first seconds this process has not written a heartbeat yet.
@@ -145,7 +149,7 @@ impl Core {
     /// The last heartbeat of each node of all data centers.
     pub(super) async fn read_beats(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
     ) -> StoreResult<Vec<Heartbeat>> {
         let mut latest = BTreeMap::<Uuid, Heartbeat>::new();
@@ -164,7 +168,7 @@ impl Core {
 
     async fn read_two_copies(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         center: &str,
     ) -> StoreResult<Vec<Heartbeat>> {
@@ -184,7 +188,7 @@ impl Core {
 
     async fn read_copy(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         center: &str,
         copy: &str,

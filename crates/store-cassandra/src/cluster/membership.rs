@@ -17,7 +17,7 @@ use uuid::Uuid;
 use crate::cassandra::Core;
 use crate::cluster::dead_nodes::OtherNodes;
 use crate::cluster::heartbeats::{BEAT, Heartbeat, NodeEnd, VERSION};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::{Verb, unexpected_answer};
 use crate::queue::duty::QueueRole;
@@ -309,7 +309,7 @@ impl Core {
     /// Reads the heartbeats of the other nodes.
     pub(crate) async fn observe_others(&self) -> StoreResult<()> {
         let began = self.clock().now();
-        let mut beats = self.read_beats(Profile::Read, OBSERVE).await?;
+        let mut beats = self.read_beats(ConsistencyProfile::Read, OBSERVE).await?;
         self.report_older_nodes(&beats);
         self.membership.with(|state| {
             beats.retain(|last| last.node != state.node);

@@ -21,7 +21,7 @@ use crate::cluster::speculation::Speculation;
 
 /// The consistency level of a statement, by its purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Profile {
+pub enum ConsistencyProfile {
     /// A quorum of this data center: it sees what every acknowledged write of the cluster left.
     Read,
     /// One replica of this data center: for data that is checked by itself, and read again if
@@ -44,7 +44,7 @@ pub enum Profile {
     Proof,
 }
 
-impl Profile {
+impl ConsistencyProfile {
     /// All of them, in the order of their numbers.
     const ALL: [Self; 9] = [
         Self::Read,
@@ -87,13 +87,13 @@ impl Profile {
 }
 
 /// The driver's handle of each profile.
-pub(crate) struct Profiles([ExecutionProfileHandle; Profile::ALL.len()]);
+pub(crate) struct Profiles([ExecutionProfileHandle; ConsistencyProfile::ALL.len()]);
 
 impl Profiles {
     pub(super) fn new(options: &Options, speculation: Arc<Speculation>) -> Self {
         let routes = routes(options);
         let speculation: Arc<dyn SpeculativeExecutionPolicy> = speculation;
-        Self(Profile::ALL.map(|profile| {
+        Self(ConsistencyProfile::ALL.map(|profile| {
             let speculation = profile.is_speculative().then(|| Arc::clone(&speculation));
             ExecutionProfile::builder()
                 .consistency(profile.consistency())
@@ -106,7 +106,7 @@ impl Profiles {
         }))
     }
 
-    pub(crate) fn handle(&self, profile: Profile) -> ExecutionProfileHandle {
+    pub(crate) fn handle(&self, profile: ConsistencyProfile) -> ExecutionProfileHandle {
         self.0[profile as usize].clone()
     }
 }
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn the_number_of_a_profile_is_its_place_in_the_list() {
-        for (place, profile) in Profile::ALL.into_iter().enumerate() {
+        for (place, profile) in ConsistencyProfile::ALL.into_iter().enumerate() {
             assert_eq!(profile as usize, place);
         }
     }

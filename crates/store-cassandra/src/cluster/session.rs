@@ -26,7 +26,7 @@ use crate::cluster::backoff::{Backoff, Jitter};
 use crate::cluster::commit_logs::CommitLogs;
 use crate::cluster::connection::{Connection, Page, Paging};
 use crate::cluster::in_flight::{InFlight, InFlightGuard};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::request_limit::RequestLimit;
 use crate::error::{
     AttemptError, OpenError, Verb, Verdict, closing, failed_read, unexpected_answer,
@@ -165,7 +165,7 @@ impl CqlSession {
     /// Reads all rows, page by page.
     pub(crate) async fn read_at<R>(
         self: &Arc<Self>,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         cql: Cql,
         row: BoundRow,
@@ -180,7 +180,7 @@ impl CqlSession {
     pub(crate) async fn read_in_pages<R>(
         self: &Arc<Self>,
         page: i32,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         cql: Cql,
         row: BoundRow,
@@ -205,7 +205,7 @@ impl CqlSession {
     /// Reads a page, in several attempts if there is time: nodes come and go.
     async fn read_page(
         self: &Arc<Self>,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         (cql, size): (Cql, i32),
         row: &Arc<BoundRow>,
@@ -254,7 +254,7 @@ impl CqlSession {
     /// Reads a page of `size` rows, or all rows if they must not be read in part.
     async fn read_once(
         &self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         (cql, size): (Cql, i32),
         row: &BoundRow,
         from: PagingState,
@@ -271,7 +271,7 @@ impl CqlSession {
     /// One attempt; waits for it until the deadline. The outer error says that nothing was sent.
     pub(crate) async fn attempt<T, S, W>(
         self: &Arc<Self>,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         deadline: Deadline,
         send: S,
@@ -298,7 +298,7 @@ impl CqlSession {
     async fn attempt_with_permit<T, S, W>(
         self: &Arc<Self>,
         permit: OwnedSemaphorePermit,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         deadline: Deadline,
         send: S,
@@ -332,8 +332,8 @@ impl CqlSession {
             return;
         };
         let (key, asked) = (row![self.probe_key()], (Cql::ReadWorker, 1));
-        let read = self.read_once(Profile::Read, asked, &key, PagingState::start());
-        self.note_answer(Profile::Read, &read.await);
+        let read = self.read_once(ConsistencyProfile::Read, asked, &key, PagingState::start());
+        self.note_answer(ConsistencyProfile::Read, &read.await);
     }
 
     /// The key of one of the rows of probes in the table of the workers, chosen at random: a single
@@ -346,16 +346,23 @@ impl CqlSession {
     /// Notes what an attempt says about this data center. A failure says nothing if other data
     /// centers were needed too, or if a range may be too large, unless not even the node that was
     /// asked has answered.
-    fn note_answer<T>(&self, profile: Profile, done: &Result<T, ExecutionError>) {
+    fn note_answer<T>(&self, profile: ConsistencyProfile, done: &Result<T, ExecutionError>) {
         let may_fail_alone = match profile {
-            Profile::Read | Profile::Nearest | Profile::WriteLocal => false,
-            Profile::Walk | Profile::WalkNearest => true,
-            Profile::Write | Profile::Majority | Profile::Heal | Profile::Proof => {
-                self.has_other_centers()
-            }
+            ConsistencyProfile::Read
+            | ConsistencyProfile::Nearest
+            | ConsistencyProfile::WriteLocal => false,
+            ConsistencyProfile::Walk | ConsistencyProfile::WalkNearest => true,
+            ConsistencyProfile::Write
+            | ConsistencyProfile::Majority
+            | ConsistencyProfile::Heal
+            | ConsistencyProfile::Proof => self.has_other_centers(),
         };
         match done {
-            Ok(_) if matches!(profile, Profile::Nearest | Profile::WalkNearest) => {}
+            Ok(_)
+                if matches!(
+                    profile,
+                    ConsistencyProfile::Nearest | ConsistencyProfile::WalkNearest
+                ) => {}
             Ok(_) => self.availability.answered(),
             Err(error) => {
                 let is_unanswered = matches!(error, ExecutionError::RequestTimeout(_))
@@ -404,7 +411,7 @@ impl CqlSession {
 
     pub(crate) async fn send(
         &self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         change: &CqlChange,
     ) -> Result<(), ExecutionError> {
         let Some((first, _)) = change.first() else {
@@ -420,7 +427,12 @@ impl CqlSession {
         const READ_BACK_PAGE_SIZE: i32 = 32;
         let mut next = Some(PagingState::start());
         while let Some(from) = next {
-            let read = self.read_once(Profile::Heal, (cql, READ_BACK_PAGE_SIZE), row, from);
+            let read = self.read_once(
+                ConsistencyProfile::Heal,
+                (cql, READ_BACK_PAGE_SIZE),
+                row,
+                from,
+            );
             next = read.await?.next;
         }
         Ok(())

@@ -8,7 +8,7 @@ use scylla::deserialize::row::DeserializeRow;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::error::Verb;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
@@ -95,7 +95,7 @@ impl Core {
         }
         let error = match self
             .session
-            .read_at(Profile::Heal, verb, cql, key.clone())
+            .read_at(ConsistencyProfile::Heal, verb, cql, key.clone())
             .await
         {
             Ok(rows) => return Ok(rows),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
 
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CqlChange, CqlSession, Deadline, backoff};
 use crate::error::{AttemptError, Verb, Verdict};
 use crate::heal::breaker::{Fallback, MIN_FAILURES, Reach};
@@ -23,7 +23,7 @@ struct WriteRequest {
     verb: Verb,
     deadline: Deadline,
     change: Arc<CqlChange>,
-    level: Profile,
+    level: ConsistencyProfile,
     /// There is another data center that may be away, and the change may be made without it.
     can_fall_back: bool,
 }
@@ -78,7 +78,7 @@ impl CqlSession {
             return Ok(Reach::Everywhere);
         };
         let level = first.profile();
-        let may_fall_back = level == Profile::Write && fallback == Fallback::Allowed;
+        let may_fall_back = level == ConsistencyProfile::Write && fallback == Fallback::Allowed;
         let request = WriteRequest {
             verb,
             deadline,
@@ -109,7 +109,7 @@ impl CqlSession {
 
     /// A change that every data center must have fails at once while one is away.
     fn is_refused(&self, request: &WriteRequest, failure: &AttemptError) -> bool {
-        let needs_all = request.level == Profile::Write && !request.can_fall_back;
+        let needs_all = request.level == ConsistencyProfile::Write && !request.can_fall_back;
         let is_away = matches!(failure.verdict(), Verdict::TooFew | Verdict::Late);
         needs_all && is_away && self.breaker.is_degraded()
     }
@@ -123,7 +123,7 @@ impl CqlSession {
         let (sent_at, in_flight) = (self.clock.now(), self.window.in_flight());
         let done = self.try_once(request, attempts).await?;
         let outcome = match &done {
-            _ if request.level != Profile::Write => return Ok(done),
+            _ if request.level != ConsistencyProfile::Write => return Ok(done),
             Ok(Reach::Here) if self.data_centers().len() <= 2 => WriteOutcome::Local,
             Ok(_) => WriteOutcome::Acknowledged,
             Err(failed) if failed.failure.verdict() == Verdict::Late => WriteOutcome::TimedOut,
@@ -166,7 +166,7 @@ impl CqlSession {
         request: &WriteRequest,
     ) -> StoreResult<Result<(), AttemptError>> {
         let done = self.try_at(request.level, request).await?;
-        if request.level == Profile::Write {
+        if request.level == ConsistencyProfile::Write {
             match &done {
                 Ok(()) => self.breaker.succeeded(),
                 Err(failure) if failure.verdict() == Verdict::Late && self.has_other_centers() => {
@@ -185,9 +185,9 @@ impl CqlSession {
         self: &Arc<Self>,
         request: &WriteRequest,
     ) -> StoreResult<Result<Reach, FailedAttempt>> {
-        let levels: &[Profile] = match self.data_centers().len() {
-            0..=2 => &[Profile::WriteLocal],
-            _ => &[Profile::Majority, Profile::WriteLocal],
+        let levels: &[ConsistencyProfile] = match self.data_centers().len() {
+            0..=2 => &[ConsistencyProfile::WriteLocal],
+            _ => &[ConsistencyProfile::Majority, ConsistencyProfile::WriteLocal],
         };
         for (before, &level) in levels.iter().enumerate() {
             if before > 0 && self.is_chunk_here(request).await {
@@ -215,13 +215,14 @@ impl CqlSession {
             return false;
         };
         let key = row.iter().take(2).cloned().collect();
-        let read = self.read_at::<ChunkCells>(Profile::Read, request.verb, Cql::ReadChunk, key);
+        let read =
+            self.read_at::<ChunkCells>(ConsistencyProfile::Read, request.verb, Cql::ReadChunk, key);
         matches!(read.await.as_deref(), Ok([(Some(_), ..)]))
     }
 
     async fn try_at(
         self: &Arc<Self>,
-        level: Profile,
+        level: ConsistencyProfile,
         request: &WriteRequest,
     ) -> StoreResult<Result<(), AttemptError>> {
         let change = Arc::clone(&request.change);

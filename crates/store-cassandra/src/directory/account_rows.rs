@@ -14,7 +14,7 @@ use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::accounts::Lifecycle;
 use crate::directory::record_cells::{EditMap, RecordCells, generation_of};
@@ -175,7 +175,7 @@ impl Core {
     ) -> StoreResult<AccountRow> {
         let cells = match head.copy {
             Some(copy) => copy,
-            None => self.original(profiles::Profile::Read, verb, id).await?,
+            None => self.original(ConsistencyProfile::Read, verb, id).await?,
         };
         AccountRow::decode(verb, cells, head.edits)
     }
@@ -183,7 +183,7 @@ impl Core {
     /// Reads the row of the table `account`.
     pub(crate) async fn original(
         &self,
-        level: profiles::Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         id: AccountId,
     ) -> StoreResult<AccountCells> {
@@ -227,7 +227,7 @@ impl Core {
             return Ok(CopyState::Current);
         }
         // The original first: a change in between must not look like one that the copy has missed.
-        let original = self.original(profiles::Profile::Read, verb, id).await?;
+        let original = self.original(ConsistencyProfile::Read, verb, id).await?;
         let (.., Some(profile_at), Some(credentials_at)) = original else {
             return Ok(CopyState::Current);
         };
@@ -244,7 +244,7 @@ impl Core {
     /// centers, so the copy has every acknowledged change of an older node. The cells keep their
     /// write times, so this can be repeated, and loses against every later change.
     pub(crate) async fn copy_account(&self, verb: Verb, id: AccountId) -> StoreResult<()> {
-        let original = self.original(profiles::Profile::Heal, verb, id).await?;
+        let original = self.original(ConsistencyProfile::Heal, verb, id).await?;
         let (Some(profile), Some(credentials), _, Some(profile_at), Some(credentials_at)) =
             original
         else {

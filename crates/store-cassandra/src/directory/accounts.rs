@@ -29,7 +29,7 @@ use futures_util::future::try_join;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
-use crate::cluster::profiles;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::directory::account_rows::AccountRow;
@@ -128,7 +128,7 @@ impl Core {
         address: &Address,
     ) -> StoreResult<AddressRow> {
         let location = RecordLocation::of_address(address);
-        let read = self.record_cells(profiles::Profile::Read, verb, &location);
+        let read = self.record_cells(ConsistencyProfile::Read, verb, &location);
         AddressRow::decode(verb, read.await?)
     }
 

@@ -7,7 +7,7 @@ use cassmail_store::directory::RowChange;
 use cassmail_store::{Feature, ListedKind, RecordKind, StoreError, StoreResult};
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::record_cells::{RecordCells, RecordWrite};
 use crate::error::Verb;
@@ -138,7 +138,7 @@ impl RecordLocation {
 impl Core {
     pub(super) async fn record_cells(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         RecordLocation { table, key }: &RecordLocation,
     ) -> StoreResult<RecordCells> {
@@ -182,7 +182,9 @@ impl Core {
     /// removals: one that misses their deletion, too, cannot bring a member back.
     async fn delete_old_removals(&self, location: &RecordLocation) -> StoreResult<()> {
         const VERB: Verb = "delete old edits";
-        let cells = self.record_cells(Profile::Proof, VERB, location).await?;
+        let cells = self
+            .record_cells(ConsistencyProfile::Proof, VERB, location)
+            .await?;
         let old = cells.old_removals(self.clock().wall());
         self.write_record(VERB, location.deletions(old)).await
     }

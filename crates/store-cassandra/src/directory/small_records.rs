@@ -12,7 +12,7 @@ use scylla::value::Row;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::directory::record_cells::{EditMap, RecordCells};
 use crate::directory::record_writes::{ADMINISTRATORS, RecordLocation, TOKENS};
 use crate::error::Verb;
@@ -41,8 +41,12 @@ impl Core {
         kind: RecordKind,
         name: &str,
     ) -> StoreResult<RecordCells> {
-        self.record_cells(Profile::Read, verb, &RecordLocation::of(kind, name))
-            .await
+        self.record_cells(
+            ConsistencyProfile::Read,
+            verb,
+            &RecordLocation::of(kind, name),
+        )
+        .await
     }
 
     /// Brings the domains and logins of all data centers to this one, by read repair.

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
 use crate::concurrency::run_all;
 use crate::error::Verb;
@@ -88,7 +88,9 @@ impl CqlSession {
         let deadline = self.deadline(CHANGE_TIMEOUT);
         let send = move |session: Arc<Self>| async move { session.read_back(read, &key).await };
         let (sent_at, in_flight) = (self.clock.now(), self.window.in_flight());
-        let sent = self.attempt(Profile::Heal, HEAL, deadline, send).await;
+        let sent = self
+            .attempt(ConsistencyProfile::Heal, HEAL, deadline, send)
+            .await;
         let is_healed = match sent {
             Ok(Ok(())) => true,
             Ok(Err(error)) => {

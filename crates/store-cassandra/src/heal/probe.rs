@@ -13,7 +13,7 @@ use std::time::Duration;
 use cassmail_mail::Random;
 use futures_util::future::try_join_all;
 
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlSession};
 use crate::error::{Verb, Verdict};
 use crate::rows::{Micros, bigint, row};
@@ -78,7 +78,7 @@ impl CqlSession {
         value: Vec<u8>,
         at: Micros,
     ) -> Result<Duration, Verdict> {
-        const LEVEL: Profile = Profile::Write;
+        const LEVEL: ConsistencyProfile = ConsistencyProfile::Write;
         let change = vec![(Cql::PutWorker, row![key, value, at])];
         let (sent_at, deadline) = (self.clock.now(), self.deadline(CHANGE_TIMEOUT));
         let send = move |session: Arc<Self>| async move { session.send(LEVEL, &change).await };

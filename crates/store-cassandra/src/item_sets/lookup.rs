@@ -11,7 +11,7 @@ use cassmail_store::{Feature, Items, StoreResult};
 use super::stored_set::StoredSet;
 use super::{TimedItemCells, item_rows};
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::try_run_all;
 use crate::error::Verb;
 use crate::rows::row;
@@ -37,7 +37,7 @@ impl Core {
         if !self.all_nodes_know(Feature::ItemRows) || keys.len() > MAX_CONCURRENT_LOOKUPS {
             return Ok(None);
         }
-        let cell = self.read_cell(set, Profile::Read, verb).await?;
+        let cell = self.read_cell(set, ConsistencyProfile::Read, verb).await?;
         if cell.as_ref().is_some_and(|cell| cell.older_items.is_some()) {
             return Ok(None);
         }
@@ -74,7 +74,8 @@ impl Core {
         let limit = keys.len().saturating_mul(ROWS_PER_KEY);
         let first = row![&*name, i32::try_from(limit).unwrap_or(i32::MAX)];
         let (page, cql) = (set.kind().page_size, Cql::ReadFirstItems);
-        let read = session.read_in_pages::<ItemCells>(page, Profile::Read, verb, cql, first);
+        let read =
+            session.read_in_pages::<ItemCells>(page, ConsistencyProfile::Read, verb, cql, first);
         let mut rows = read.await?;
         if let Some((last, _)) = rows.get(limit - 1) {
             let beyond = keys.iter().filter(|&key| key > last).collect();

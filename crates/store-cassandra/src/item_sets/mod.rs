@@ -21,7 +21,7 @@ use cassmail_store::{Feature, ItemSets, Items, ReadScope, StoreFuture, StoreResu
 use self::stored_set::{ItemRow, PackedCell, StoredSet};
 use crate::Cassandra;
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
@@ -59,8 +59,8 @@ impl ItemSets for Cassandra {
                 _ => self.core.session.enter_limited(verb)?,
             };
             let profile = match scope {
-                ReadScope::Local => Profile::Read,
-                ReadScope::Everywhere => Profile::Heal,
+                ReadScope::Local => ConsistencyProfile::Read,
+                ReadScope::Everywhere => ConsistencyProfile::Heal,
             };
             let stored = self.core.read_set(&set, profile, verb).await?;
             drop(guard);
@@ -116,7 +116,7 @@ impl Core {
     async fn read_set(
         &self,
         set: &ItemSet,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
     ) -> StoreResult<StoredSet> {
         let cell = self.read_cell(set, profile, verb).await?;
@@ -135,7 +135,7 @@ impl Core {
     async fn read_cell(
         &self,
         set: &ItemSet,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
     ) -> StoreResult<Option<PackedCell>> {
         type PackedCells = (Option<Vec<u8>>, Option<bool>, Option<i64>, Option<i64>);
@@ -164,7 +164,7 @@ impl Core {
         let verb = set.change_verb();
         let stored = match self.read_part(set, changes.keys().collect(), verb).await? {
             Some(part) => part,
-            None => self.read_set(set, Profile::Read, verb).await?,
+            None => self.read_set(set, ConsistencyProfile::Read, verb).await?,
         };
         self.adopt_older_changes(set, &stored, fallback).await?;
         let seen = stored.last_written(changes.keys());
@@ -183,7 +183,9 @@ impl Core {
     /// Writes the mirror until it is read back: of two that are written at once, only one stays.
     async fn update_mirror(&self, set: &ItemSet, fallback: Fallback) -> StoreResult<()> {
         for _ in 0..MAX_MIRROR_WRITES {
-            let stored = self.read_set(set, Profile::Read, set.change_verb()).await?;
+            let stored = self
+                .read_set(set, ConsistencyProfile::Read, set.change_verb())
+                .await?;
             let Some(mirror) = self.missing_mirror(set, &stored)? else {
                 break;
             };
@@ -206,7 +208,9 @@ impl Core {
     /// Moves what only the packed cell has into the rows of all data centers, and empties the cell.
     /// No older program may run any more.
     pub(crate) async fn move_packed_cell(&self, set: &ItemSet) -> StoreResult<()> {
-        let stored = self.read_set(set, Profile::Heal, set.read_verb()).await?;
+        let stored = self
+            .read_set(set, ConsistencyProfile::Heal, set.read_verb())
+            .await?;
         let fallback = Fallback::Refused;
         self.adopt_older_changes(set, &stored, fallback).await?;
         self.empty_cell(set, &stored, fallback).await

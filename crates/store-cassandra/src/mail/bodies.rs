@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, closing, corrupt};
@@ -29,7 +29,11 @@ const READ: Verb = "read the message";
 const MAX_CONCURRENT_CHUNK_DELETIONS: usize = 16;
 
 /// Where missing bodies are looked for: on one replica, then on a quorum, then on all.
-pub(crate) const LEVELS: [Profile; 3] = [Profile::Nearest, Profile::Read, Profile::Proof];
+pub(crate) const LEVELS: [ConsistencyProfile; 3] = [
+    ConsistencyProfile::Nearest,
+    ConsistencyProfile::Read,
+    ConsistencyProfile::Proof,
+];
 
 /// The cells of a chunk, read with all columns at every level.
 pub(crate) type ChunkCells = (
@@ -100,7 +104,7 @@ impl Core {
                 let reader = FrameReader::new(self, read_for, frames, inline.hash, None);
                 return Ok(as_delivered(reader, inline.recipient.as_ref()));
             }
-            if level == Profile::Nearest {
+            if level == ConsistencyProfile::Nearest {
                 self.check_listed(account, location).await?;
             }
         }
@@ -115,7 +119,7 @@ impl Core {
         account: AccountId,
         location: MessageLocation,
     ) -> StoreError {
-        for level in [Profile::Read, Profile::Proof] {
+        for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let row = self.listed_at(level, verb, account, location.bucket, location.id);
             match row.await {
                 Ok(Some(_)) => {}
@@ -128,7 +132,7 @@ impl Core {
 
     async fn inline(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         account: AccountId,
         location: MessageLocation,
@@ -150,7 +154,13 @@ impl Core {
     }
 
     async fn check_listed(&self, account: AccountId, location: MessageLocation) -> StoreResult<()> {
-        let read = self.listed_at(Profile::Read, OPEN, account, location.bucket, location.id);
+        let read = self.listed_at(
+            ConsistencyProfile::Read,
+            OPEN,
+            account,
+            location.bucket,
+            location.id,
+        );
         read.await?.map(drop).ok_or_else(|| missing(OPEN))
     }
 
@@ -163,7 +173,13 @@ impl Core {
     ) -> StoreResult<Box<dyn BodyReader>> {
         // Before the row is read: a later removal then waits for this reader.
         let pin = self.pins.pin(blob);
-        let row = self.listed_at(Profile::Read, OPEN, account, location.bucket, location.id);
+        let row = self.listed_at(
+            ConsistencyProfile::Read,
+            OPEN,
+            account,
+            location.bucket,
+            location.id,
+        );
         let (listed, head) = try_join(row, self.head(OPEN, blob)).await?;
         let listed = listed.ok_or_else(|| missing(OPEN))?;
         let Some(head) = head else {
@@ -270,7 +286,9 @@ impl Core {
     ) -> StoreResult<Option<Vec<u8>>> {
         match location.body {
             Body::Inline => {
-                let inline = self.inline(Profile::Read, verb, account, location).await?;
+                let inline = self
+                    .inline(ConsistencyProfile::Read, verb, account, location)
+                    .await?;
                 Ok(inline.map(|inline| inline.hash))
             }
             Body::Chunks { blob, .. } => Ok(self.head(verb, blob).await?.map(|head| head.hash)),

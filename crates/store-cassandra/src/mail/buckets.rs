@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::directory::accounts::Lifecycle;
 use crate::error::Verb;
@@ -153,12 +153,13 @@ impl Core {
         verb: Verb,
         account: AccountId,
     ) -> StoreResult<BucketDirectory> {
-        self.directory_at(Profile::Read, verb, account).await
+        self.directory_at(ConsistencyProfile::Read, verb, account)
+            .await
     }
 
     pub(crate) async fn directory_at(
         &self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         account: AccountId,
     ) -> StoreResult<BucketDirectory> {

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::connection::Paging;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::error::Verb;
 use crate::rows::row;
@@ -158,7 +158,7 @@ impl Core {
     /// One attempt, which is not counted: it is not a request for mail.
     async fn is_deferred(&self) -> Result<bool, Box<dyn Error + Send + Sync>> {
         let (connection, key) = (self.session.connection(), row![MAIL]);
-        let read = connection.read(Profile::Read, Cql::ReadMeta, &key, Paging::Off);
+        let read = connection.read(ConsistencyProfile::Read, Cql::ReadMeta, &key, Paging::Off);
         let facts = read.await?.rows.deserialize::<(Option<String>,)>()?;
         let fact = facts.into_iter().find_map(|(fact,)| fact);
         Ok(fact.is_some_and(|fact| fact.starts_with(DEFERRED)))

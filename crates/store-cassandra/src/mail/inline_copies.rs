@@ -8,7 +8,7 @@ use cassmail_mail::MessageId;
 use cassmail_store::{Feature, StoreResult};
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_each;
 use crate::mail::bodies::ChunkCells;
@@ -32,7 +32,8 @@ impl Core {
     /// a row for the rest of a removal.
     pub(super) async fn complete_copies(&self, record: &SpoolRecord) -> StoreResult<()> {
         let (session, key) = (&self.session, row![record.blob, 0_i16]);
-        let read = session.read_at::<ChunkCells>(Profile::Read, SWEEP, Cql::ReadChunk, key);
+        let read =
+            session.read_at::<ChunkCells>(ConsistencyProfile::Read, SWEEP, Cql::ReadChunk, key);
         let Some((Some(frames), _, _, _, _, Some(hash), _)) = read.await?.pop() else {
             return Ok(());
         };

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, corrupt};
@@ -130,9 +130,12 @@ impl Core {
             return decode_all(verb, bucket, rows);
         }
         // Missing columns may be on other replicas. A row that is complete nowhere is not here yet.
-        let proof =
-            self.session
-                .read_at::<ListingCells>(Profile::Proof, verb, Cql::ListBucket, key);
+        let proof = self.session.read_at::<ListingCells>(
+            ConsistencyProfile::Proof,
+            verb,
+            Cql::ListBucket,
+            key,
+        );
         let whole = proof.await?.into_iter().filter(is_whole).collect();
         decode_all(verb, bucket, whole)
     }
@@ -140,7 +143,7 @@ impl Core {
     /// Reads one row, at the level of a profile.
     pub(crate) async fn listed_at(
         &self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         verb: Verb,
         account: AccountId,
         bucket: MessageId,
@@ -168,7 +171,7 @@ impl Core {
         for some in likely_first(&directory.buckets, id).chunks(MAX_CONCURRENT_READS) {
             let mut reads = Vec::with_capacity(some.len());
             for &bucket in some {
-                reads.push(self.listed_at(Profile::Read, verb, account, bucket, id));
+                reads.push(self.listed_at(ConsistencyProfile::Read, verb, account, bucket, id));
             }
             let found = try_run_all(MAX_CONCURRENT_READS, reads).await?;
             if let Some(found) = found.into_iter().flatten().next() {
@@ -196,9 +199,12 @@ impl Core {
     pub(crate) async fn has_row(&self, account: AccountId, bucket: MessageId) -> StoreResult<bool> {
         let key = row![account, bucket];
         let verb = "search for rows of a bucket";
-        let rows = self
-            .session
-            .read_at::<ListingCells>(Profile::Proof, verb, Cql::ListBucket, key);
+        let rows = self.session.read_at::<ListingCells>(
+            ConsistencyProfile::Proof,
+            verb,
+            Cql::ListBucket,
+            key,
+        );
         Ok(!rows.await?.is_empty())
     }
 

@@ -18,7 +18,7 @@ use scylla::value::CqlTimeuuid;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, corrupt};
@@ -72,7 +72,10 @@ impl Trash for Cassandra {
             while entries.len() < limit
                 && let Some((bucket, _)) = directory.pop_last()
             {
-                let rows = self.core.trashed(Profile::Read, account, bucket).await?;
+                let rows = self
+                    .core
+                    .trashed(ConsistencyProfile::Read, account, bucket)
+                    .await?;
                 let all = rows.into_values().rev().map(TrashEntry::from);
                 entries.extend(all.filter(|entry| before.is_none_or(|key| entry.key < key)));
             }
@@ -175,7 +178,7 @@ impl Core {
         }
         let mut directory = self.trash_directory(account).await?;
         directory.retain(|_, days| days.keys().any(|day| day + 1 >= day_of(times.kept_until)));
-        for level in [Profile::Read, Profile::Proof] {
+        for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let mut buckets = directory.keys().rev();
             while !missing.is_empty()
                 && let Some(&bucket) = buckets.next()
@@ -205,8 +208,10 @@ impl Core {
     async fn purge(&self, account: AccountId, which: Purge<'_>) -> StoreResult<Usage> {
         // An administrator can make room also while a data center is away.
         let (level, today) = match which {
-            Purge::Expired(now, _) => (Profile::Heal, Some(day_of(now))),
-            Purge::RemovedBefore(_) | Purge::Message(_) | Purge::All => (Profile::Read, None),
+            Purge::Expired(now, _) => (ConsistencyProfile::Heal, Some(day_of(now))),
+            Purge::RemovedBefore(_) | Purge::Message(_) | Purge::All => {
+                (ConsistencyProfile::Read, None)
+            }
         };
         let mut sum = Usage::default();
         for (bucket, days) in self.trash_directory(account).await? {
@@ -273,7 +278,7 @@ impl Core {
     /// The entries of one bucket, at the level of a profile.
     pub(crate) async fn trashed(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         account: AccountId,
         bucket: MessageId,
     ) -> StoreResult<BTreeMap<MessageId, TrashRow>> {

@@ -11,7 +11,7 @@ use cassmail_store::queue::{Attempt, DueEntry, EntryState, StoredAttempt};
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::error::Verb;
 use crate::mail::listing::Body;
@@ -83,7 +83,7 @@ impl Core {
         if log.is_none() {
             // After an uncertain commit a single replica may have the message, which is sent later.
             log = self
-                .read_log_at(Profile::Proof, CONTROL, id.message)
+                .read_log_at(ConsistencyProfile::Proof, CONTROL, id.message)
                 .await?
                 .map(Arc::new);
         }

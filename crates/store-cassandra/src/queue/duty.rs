@@ -10,7 +10,7 @@ use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::NodeEnd;
 use crate::cluster::membership::BEAT_INTERVAL;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 
 /// What a node does with mail for other servers. Of the living nodes, those with the highest role
@@ -184,10 +184,10 @@ pub(super) enum Access {
 
 impl Access {
     /// The profile, and so the consistency level, with which the rows are read.
-    pub(super) fn level(self) -> Profile {
+    pub(super) fn level(self) -> ConsistencyProfile {
         match self {
-            Self::Near | Self::Lost => Profile::Read,
-            Self::Far => Profile::Heal,
+            Self::Near | Self::Lost => ConsistencyProfile::Read,
+            Self::Far => ConsistencyProfile::Heal,
         }
     }
 }

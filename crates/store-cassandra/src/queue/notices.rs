@@ -13,7 +13,7 @@ use uuid::Uuid;
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::Heartbeat;
 use crate::cluster::membership::{NodeSlot, slot_of};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::error::Verb;
 
@@ -93,7 +93,7 @@ impl Core {
         for minute in self.queue.notices.unread(slot) {
             if may_have_mail {
                 let place = notice_slot(node, minute);
-                for id in self.messages_in(Profile::Read, place).await? {
+                for id in self.messages_in(ConsistencyProfile::Read, place).await? {
                     self.queue.pending.upsert(id, |one| one.is_suspect = true);
                 }
             }

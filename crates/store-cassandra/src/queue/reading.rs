@@ -10,7 +10,7 @@ use scylla::deserialize::row::DeserializeRow;
 use uuid::Uuid;
 
 use crate::cassandra::Core;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Reach;
 use crate::mail::bodies::LEVELS;
@@ -82,12 +82,12 @@ impl Core {
         verb: Verb,
         id: MessageId,
     ) -> StoreResult<Option<MessageLog>> {
-        self.read_log_at(Profile::Read, verb, id).await
+        self.read_log_at(ConsistencyProfile::Read, verb, id).await
     }
 
     pub(crate) async fn read_log_at(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         verb: Verb,
         id: MessageId,
     ) -> StoreResult<Option<MessageLog>> {
@@ -118,14 +118,14 @@ impl Core {
     {
         let read = |level| self.session.read_at(level, verb, cql, row![id]);
         if !self.session.has_other_centers() {
-            return Ok((read(Profile::Read).await?, Reach::Everywhere));
+            return Ok((read(ConsistencyProfile::Read).await?, Reach::Everywhere));
         }
         if !self.session.breaker.is_open()
-            && let Ok(rows) = read(Profile::Heal).await
+            && let Ok(rows) = read(ConsistencyProfile::Heal).await
         {
             return Ok((rows, Reach::Everywhere));
         }
-        Ok((read(Profile::Read).await?, Reach::Here))
+        Ok((read(ConsistencyProfile::Read).await?, Reach::Here))
     }
 
     /// Opens a message as it is sent to other servers.

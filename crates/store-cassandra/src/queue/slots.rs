@@ -14,7 +14,7 @@ use uuid::Uuid;
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::Heartbeat;
 use crate::cluster::membership::{NodeSlot, slot_of};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::Verb;
 use crate::queue::waiting::{MAX_SLOTS_AHEAD, SlotHold};
@@ -78,7 +78,7 @@ impl Core {
     /// The messages that have due rows in a slot.
     pub(super) async fn messages_in(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         place: NodeSlot,
     ) -> StoreResult<Vec<MessageId>> {
         let _guard = self.session.enter(READ)?;
@@ -130,14 +130,17 @@ impl Core {
 
     /// Whether a node that has ended may have messages that no other node has taken over.
     pub(crate) async fn has_open_queue(&self, dead: &Heartbeat) -> StoreResult<bool> {
-        Ok(self.open_slots(Profile::Read, dead).await?.is_some())
+        Ok(self
+            .open_slots(ConsistencyProfile::Read, dead)
+            .await?
+            .is_some())
     }
 
     /// The slots in which a node that has ended may have messages; none if it has never had any, or
     /// if its queue is closed.
     pub(super) async fn open_slots(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         dead: &Heartbeat,
     ) -> StoreResult<Option<RangeInclusive<i64>>> {
         type MarkCells = (Option<i64>, Option<Uuid>, Option<i64>);

@@ -28,7 +28,7 @@ use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::heartbeats::{KnownNode, VERSION};
 use crate::cluster::membership::slot_of;
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CHANGE_TIMEOUT;
 use crate::concurrency::try_run_all;
 use crate::directory::record_cells::EditMap;
@@ -152,7 +152,8 @@ impl Core {
 
     async fn spool_mark_of(&self, node: Uuid) -> StoreResult<Option<i64>> {
         let (session, key) = (&self.session, row![node]);
-        let read = session.read_at::<(Option<i64>,)>(Profile::Heal, FINISH, Cql::ReadMark, key);
+        let read =
+            session.read_at::<(Option<i64>,)>(ConsistencyProfile::Heal, FINISH, Cql::ReadMark, key);
         Ok(read.await?.pop().and_then(|(mark,)| mark))
     }
 

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::mail::bodies::ChunkCells;
 use crate::mail::listing::{self, Body};
@@ -189,7 +189,7 @@ impl Checker<'_> {
         for &(account, bucket) in &owners {
             if self.owns(account, bucket, chunk).await?
                 || self
-                    .has_trashed(Profile::Read, account, bucket, chunk.blob)
+                    .has_trashed(ConsistencyProfile::Read, account, bucket, chunk.blob)
                     .await?
             {
                 return Ok(ChunkState::Owned);
@@ -199,7 +199,7 @@ impl Checker<'_> {
             // In the order in which a row moves.
             if self.owns_at_all(account, bucket, chunk.blob).await?
                 || self
-                    .has_trashed(Profile::Proof, account, bucket, chunk.blob)
+                    .has_trashed(ConsistencyProfile::Proof, account, bucket, chunk.blob)
                     .await?
             {
                 return Ok(ChunkState::Owned);
@@ -225,7 +225,10 @@ impl Checker<'_> {
     ) -> StoreResult<bool> {
         let named = owners.iter().find(|(owner, _)| *owner == queue_owner());
         let id = named.map_or(blob, |&(_, id)| id);
-        let log = self.core.read_log_at(Profile::Proof, SCRUB, id).await?;
+        let log = self
+            .core
+            .read_log_at(ConsistencyProfile::Proof, SCRUB, id)
+            .await?;
         Ok(log.is_some_and(|log| !log.is_completed()))
     }
 
@@ -255,7 +258,8 @@ impl Checker<'_> {
     ) -> StoreResult<Option<(Option<i16>, Option<Vec<u8>>)>> {
         let session = &self.core.session;
         let key = row![blob, 0_i16];
-        let read = session.read_at::<ChunkCells>(Profile::Proof, SCRUB, Cql::ReadChunk, key);
+        let read =
+            session.read_at::<ChunkCells>(ConsistencyProfile::Proof, SCRUB, Cql::ReadChunk, key);
         let first = read.await?.pop();
         Ok(first.map(|(_, _, _, count, _, _, owners)| (count, owners)))
     }
@@ -280,15 +284,19 @@ impl Checker<'_> {
     ) -> StoreResult<bool> {
         let key = row![account, bucket];
         let session = &self.core.session;
-        let read =
-            session.read_at::<listing::ListingCells>(Profile::Proof, SCRUB, Cql::ListBucket, key);
+        let read = session.read_at::<listing::ListingCells>(
+            ConsistencyProfile::Proof,
+            SCRUB,
+            Cql::ListBucket,
+            key,
+        );
         let rows = read.await?;
         Ok(rows.into_iter().any(|cells| speaks_of(bucket, cells, blob)))
     }
 
     async fn has_trashed(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         account: AccountId,
         bucket: MessageId,
         wanted: MessageId,

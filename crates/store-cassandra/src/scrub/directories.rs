@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::directory::account_rows::CopyState;
 use crate::directory::accounts::Lifecycle;
@@ -267,7 +267,9 @@ impl Checker<'_> {
     /// Whether a bucket gets no more mail, since there is a newer one, and has no row on any
     /// replica.
     async fn is_retirable(&self, account: AccountId, bucket: MessageId) -> StoreResult<bool> {
-        let proof = self.core.directory_at(Profile::Proof, SCRUB, account);
+        let proof = self
+            .core
+            .directory_at(ConsistencyProfile::Proof, SCRUB, account);
         let newest = proof.await?.buckets.last().map(|newest| newest.id);
         if newest.is_none_or(|newest| newest <= bucket) {
             return Ok(false);
@@ -301,7 +303,11 @@ impl Checker<'_> {
     /// Whether an account that was leaving is removed, as the row of its address says. Empty cells
     /// of the account say so too: they are emptied after that.
     async fn is_removed(&self, account: AccountId) -> StoreResult<bool> {
-        let (Some(profile), ..) = self.core.original(Profile::Proof, SCRUB, account).await? else {
+        let (Some(profile), ..) = self
+            .core
+            .original(ConsistencyProfile::Proof, SCRUB, account)
+            .await?
+        else {
             return Ok(false);
         };
         if profile.is_empty() {
@@ -323,7 +329,12 @@ impl Checker<'_> {
     ) -> StoreResult<Option<(AddressEntry, i64)>> {
         let session = &self.core.session;
         let key = row![domain, local];
-        let read = session.read_at::<RecordColumns>(Profile::Proof, SCRUB, Cql::ReadAddress, key);
+        let read = session.read_at::<RecordColumns>(
+            ConsistencyProfile::Proof,
+            SCRUB,
+            Cql::ReadAddress,
+            key,
+        );
         let Some((Some(entry), Some(written_at), _)) = read.await?.pop() else {
             return Ok(None);
         };

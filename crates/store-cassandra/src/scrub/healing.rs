@@ -9,7 +9,7 @@ use scylla::value::{CqlTimeuuid, Row};
 
 use super::bodies::OWNER_SIZE;
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::rows::{id_of, row};
 use crate::statements::Cql;
@@ -180,7 +180,7 @@ impl Run<'_> {
         let session = &self.core.session;
         let mut reads = Vec::with_capacity(bodies.len());
         for id in bodies {
-            let (level, key) = (Profile::Heal, row![id]);
+            let (level, key) = (ConsistencyProfile::Heal, row![id]);
             reads.push(session.read_at::<OwnerCells>(level, SCRUB, Cql::ReadRefs, key));
         }
         let read = run_each(MAX_CONCURRENT_CHECKS, reads).await;

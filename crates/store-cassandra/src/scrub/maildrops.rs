@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::suspects::{Checker, Suspicion, SuspicionState, key_of};
 use super::{Bodies, Count, Finding, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::directory::accounts::Lifecycle;
 use crate::mail::bodies::ChunkCells;
@@ -355,7 +355,9 @@ impl Checker<'_> {
             }
             Some(Lifecycle::Gone) | None => {}
         }
-        let proof = self.core.directory_at(Profile::Proof, SCRUB, account);
+        let proof = self
+            .core
+            .directory_at(ConsistencyProfile::Proof, SCRUB, account);
         match proof.await?.lifecycle {
             Some(Lifecycle::Gone) => Ok(BucketOwner::Removed),
             Some(Lifecycle::Born | Lifecycle::Settled | Lifecycle::Leaving) => {
@@ -416,7 +418,7 @@ impl Checker<'_> {
     }
 
     async fn is_listed(&self, bucket: &ScannedBucket) -> StoreResult<bool> {
-        for level in [Profile::Read, Profile::Proof] {
+        for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let directory = self.core.directory_at(level, SCRUB, bucket.account).await?;
             if directory
                 .buckets
@@ -461,8 +463,12 @@ impl Checker<'_> {
     ) -> StoreResult<Option<listing::ListingCells>> {
         let key = row![bucket.account, bucket.id, id];
         let session = &self.core.session;
-        let read =
-            session.read_at::<listing::ListingCells>(Profile::Proof, SCRUB, Cql::ReadRow, key);
+        let read = session.read_at::<listing::ListingCells>(
+            ConsistencyProfile::Proof,
+            SCRUB,
+            Cql::ReadRow,
+            key,
+        );
         Ok(read.await?.pop())
     }
 
@@ -522,7 +528,7 @@ impl Checker<'_> {
     ) -> StoreResult<bool> {
         for n in numbers {
             let octets = self
-                .octets(Profile::Proof, bucket, listed.location, n)
+                .octets(ConsistencyProfile::Proof, bucket, listed.location, n)
                 .await?;
             if octets.is_none() {
                 // After the body: a removal deletes the row first, or both in one mutation.
@@ -535,7 +541,7 @@ impl Checker<'_> {
     /// A chunk, and the hash of the whole body if it is the first one.
     async fn octets(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         bucket: &ScannedBucket,
         location: MessageLocation,
         n: i16,
@@ -568,7 +574,11 @@ impl Checker<'_> {
         listed: &ListedMessage,
         result: &mut BucketResult,
     ) -> StoreResult<bool> {
-        for level in [Profile::Nearest, Profile::Read, Profile::Proof] {
+        for level in [
+            ConsistencyProfile::Nearest,
+            ConsistencyProfile::Read,
+            ConsistencyProfile::Proof,
+        ] {
             if self.verifies(level, bucket, listed.location).await? {
                 result.count(Count::Verified, 1);
                 return Ok(true);
@@ -583,7 +593,7 @@ impl Checker<'_> {
 
     async fn verifies(
         &self,
-        level: Profile,
+        level: ConsistencyProfile,
         bucket: &ScannedBucket,
         location: MessageLocation,
     ) -> StoreResult<bool> {
@@ -623,7 +633,9 @@ impl Checker<'_> {
         let mut orphans = Vec::new();
         for &id in bucket.inlines.difference(&rows) {
             // In the order in which a row moves.
-            let trashed = self.core.trashed(Profile::Proof, bucket.account, bucket.id);
+            let trashed = self
+                .core
+                .trashed(ConsistencyProfile::Proof, bucket.account, bucket.id);
             if self.row_at_all(bucket, id).await?.is_some() || trashed.await?.contains_key(&id) {
                 continue;
             }
@@ -632,7 +644,9 @@ impl Checker<'_> {
                 bucket: bucket.id,
                 body: Body::Inline,
             };
-            let octets = self.octets(Profile::Proof, bucket, location, 0).await?;
+            let octets = self
+                .octets(ConsistencyProfile::Proof, bucket, location, 0)
+                .await?;
             if octets.is_none() {
                 continue;
             }

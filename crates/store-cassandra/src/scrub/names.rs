@@ -5,7 +5,7 @@ use cassmail_store::directory::AddressEntry;
 
 use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
-use crate::cluster::profiles::Profile;
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::directory::accounts::{kind_of, shard_of};
 use crate::directory::record_cells::RecordColumns;
@@ -118,7 +118,7 @@ fn key_of(domain: &str, local: &str) -> Vec<u8> {
 
 impl Checker<'_> {
     async fn check_address(&self, address: UnlistedName) -> StoreResult<Option<UnlistedName>> {
-        for level in [Profile::Read, Profile::Proof] {
+        for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let shard = shard_of(&address.local);
             let key = row![&*address.domain, shard, &*address.local];
             let session = &self.core.session;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_mail::Clock;
 use cassmail_store_cassandra::connection::{
-    BoundRow, Connection, Cql, Page, Paging, Profile, QueryError,
+    BoundRow, Connection, ConsistencyProfile, Cql, Page, Paging, QueryError,
 };
 use cassmail_store_cassandra::{ClusterCondition, DataCenter, Options};
 use futures_util::future::{BoxFuture, ready};
@@ -78,7 +78,7 @@ impl Client {
         self.cluster.state().faults.calm(self.id);
     }
 
-    fn route(&self, state: &mut State, profile: Profile, target: &Target) -> Route {
+    fn route(&self, state: &mut State, profile: ConsistencyProfile, target: &Target) -> Route {
         Route {
             data_center: self.data_center,
             consistency: profile.consistency(),
@@ -98,7 +98,7 @@ impl Client {
     /// Sends a request, tells the observer, and waits as long as the driver would.
     async fn request<T>(
         &self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         statement: Cql,
         send: impl FnOnce(&mut State) -> Result<Reply<T>, Refusal>,
     ) -> Result<T, ExecutionError> {
@@ -135,7 +135,7 @@ impl Client {
 impl Connection for Client {
     fn write<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         change: &'a [(Cql, BoundRow)],
     ) -> BoxFuture<'a, Result<(), ExecutionError>> {
         Box::pin(self.request(profile, change[0].0, move |state| {
@@ -154,7 +154,7 @@ impl Connection for Client {
 
     fn read<'a>(
         &'a self,
-        profile: Profile,
+        profile: ConsistencyProfile,
         cql: Cql,
         values: &'a BoundRow,
         paging: Paging,

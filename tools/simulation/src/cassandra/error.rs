@@ -1,6 +1,6 @@
 //! Why a request fails, and the error that the driver reports then.
 
-use cassmail_store_cassandra::connection::Profile;
+use cassmail_store_cassandra::connection::ConsistencyProfile;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError, WriteType};
 
 /// Why a request does not succeed.
@@ -51,7 +51,7 @@ impl Refusal {
     }
 
     /// The numbers of replicas in the error are not modelled: the store does not read them.
-    pub(super) fn into_error(self, profile: Profile) -> ExecutionError {
+    pub(super) fn into_error(self, profile: ConsistencyProfile) -> ExecutionError {
         let (consistency, received, required) = (profile.consistency(), 0, 1);
         let error = match self {
             Self::NoNode => return ExecutionError::EmptyPlan,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::Clock;
-use cassmail_store_cassandra::connection::{Connection, Cql, Paging, Profile};
+use cassmail_store_cassandra::connection::{Connection, ConsistencyProfile, Cql, Paging};
 use futures_util::future::BoxFuture;
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 use scylla::value::{CqlTimeuuid, CqlValue, MaybeUnset, Row};
@@ -144,7 +144,7 @@ impl Sides {
     async fn write(
         &self,
         side: usize,
-        profile: Profile,
+        profile: ConsistencyProfile,
         cql: Cql,
         values: &[CqlValue],
     ) -> Result<(), Failure> {
@@ -156,7 +156,7 @@ impl Sides {
     async fn read(
         &self,
         side: usize,
-        profile: Profile,
+        profile: ConsistencyProfile,
         cql: Cql,
         values: &[CqlValue],
     ) -> Result<Table, Failure> {
@@ -179,25 +179,37 @@ impl Sides {
     }
 
     /// Writes until it is acknowledged: on a busy machine, any request can time out.
-    async fn insist(&self, side: usize, profile: Profile, cql: Cql, values: &[CqlValue]) {
+    async fn insist(
+        &self,
+        side: usize,
+        profile: ConsistencyProfile,
+        cql: Cql,
+        values: &[CqlValue],
+    ) {
         let write = || async { self.write(side, profile, cql, values).await.ok() };
         self.eventually(write).await;
     }
 
     /// Reads until there is an answer.
-    async fn rows(&self, side: usize, profile: Profile, cql: Cql, values: &[CqlValue]) -> Table {
+    async fn rows(
+        &self,
+        side: usize,
+        profile: ConsistencyProfile,
+        cql: Cql,
+        values: &[CqlValue],
+    ) -> Table {
         let read = || async { self.read(side, profile, cql, values).await.ok() };
         self.eventually(read).await
     }
 
     /// The value of a key in the table `meta`.
-    async fn value(&self, side: usize, profile: Profile, key: &str) -> Option<CqlValue> {
+    async fn value(&self, side: usize, profile: ConsistencyProfile, key: &str) -> Option<CqlValue> {
         let mut rows = self.rows(side, profile, Cql::ReadMeta, &[text(key)]).await;
         rows.pop()?.pop()?
     }
 
     /// The local parts that a data center lists for a domain.
-    async fn names(&self, side: usize, profile: Profile, domain: &str) -> Vec<CqlValue> {
+    async fn names(&self, side: usize, profile: ConsistencyProfile, domain: &str) -> Vec<CqlValue> {
         let all = [text(domain), SHARD, text(""), CqlValue::Int(10)];
         let rows = self.rows(side, profile, Cql::ReadNames, &all).await;
         rows.into_iter().filter_map(|row| row[0].clone()).collect()
@@ -207,8 +219,8 @@ impl Sides {
     async fn await_gossip(&self, phase: Phase) {
         let (profile, expected) = match phase {
             // No majority is left only when all replicas of the other side count as dead.
-            Phase::Cut => (Profile::Majority, Err(Failure::Unavailable)),
-            Phase::Healed => (Profile::Proof, Ok(Table::new())),
+            Phase::Cut => (ConsistencyProfile::Majority, Err(Failure::Unavailable)),
+            Phase::Healed => (ConsistencyProfile::Proof, Ok(Table::new())),
             _ => return,
         };
         let is_unanimous = || async {
@@ -250,13 +262,18 @@ fn name(domain: &str, local: &str) -> [CqlValue; 5] {
 pub(crate) async fn a_write_that_timed_out_appears_later(stage: Stage) {
     let sides = stage.at(Phase::JustCut).await;
     let written = sides
-        .write(HERE, Profile::Write, Cql::PutMeta, &fact("late", "x"))
+        .write(
+            HERE,
+            ConsistencyProfile::Write,
+            Cql::PutMeta,
+            &fact("late", "x"),
+        )
         .await;
     assert_eq!(written, Err(Failure::Uncertain));
     let sides = stage.at(Phase::Healed).await;
     for side in [HERE, THERE] {
         sides
-            .eventually(|| sides.value(side, Profile::Read, "late"))
+            .eventually(|| sides.value(side, ConsistencyProfile::Read, "late"))
             .await;
     }
 }
@@ -264,22 +281,47 @@ pub(crate) async fn a_write_that_timed_out_appears_later(stage: Stage) {
 pub(crate) async fn a_write_that_was_unavailable_appears_nowhere(stage: Stage) {
     let sides = stage.at(Phase::Cut).await;
     let written = sides
-        .write(HERE, Profile::Write, Cql::PutMeta, &fact("refused", "x"))
+        .write(
+            HERE,
+            ConsistencyProfile::Write,
+            Cql::PutMeta,
+            &fact("refused", "x"),
+        )
         .await;
     assert_eq!(written, Err(Failure::Unavailable));
     let sides = stage.at(Phase::Healed).await;
-    assert_eq!(sides.value(HERE, Profile::Proof, "refused").await, None);
+    assert_eq!(
+        sides
+            .value(HERE, ConsistencyProfile::Proof, "refused")
+            .await,
+        None
+    );
 }
 
 pub(crate) async fn during_a_cut_only_local_levels_are_available(stage: Stage) {
     let sides = stage.at(Phase::Cut).await;
     for (side, key) in [(HERE, "here"), (THERE, "there")] {
         sides
-            .insist(side, Profile::WriteLocal, Cql::PutMeta, &fact(key, "x"))
+            .insist(
+                side,
+                ConsistencyProfile::WriteLocal,
+                Cql::PutMeta,
+                &fact(key, "x"),
+            )
             .await;
-        assert_eq!(sides.value(side, Profile::Read, key).await, Some(text("x")));
-        assert_eq!(sides.value(1 - side, Profile::Read, key).await, None);
-        for profile in [Profile::Majority, Profile::Heal, Profile::Proof] {
+        assert_eq!(
+            sides.value(side, ConsistencyProfile::Read, key).await,
+            Some(text("x"))
+        );
+        assert_eq!(
+            sides.value(1 - side, ConsistencyProfile::Read, key).await,
+            None
+        );
+        for profile in [
+            ConsistencyProfile::Majority,
+            ConsistencyProfile::Heal,
+            ConsistencyProfile::Proof,
+        ] {
             let read = sides.read(side, profile, Cql::ReadMeta, &[text(key)]).await;
             assert_eq!(read, Err(Failure::Unavailable), "{profile:?}");
         }
@@ -291,14 +333,14 @@ pub(crate) async fn a_hint_arrives_after_a_cut(stage: Stage) {
     sides
         .insist(
             HERE,
-            Profile::WriteLocal,
+            ConsistencyProfile::WriteLocal,
             Cql::PutMeta,
             &fact("hinted", "x"),
         )
         .await;
     let sides = stage.at(Phase::Healed).await;
     sides
-        .eventually(|| sides.value(THERE, Profile::Read, "hinted"))
+        .eventually(|| sides.value(THERE, ConsistencyProfile::Read, "hinted"))
         .await;
 }
 
@@ -307,17 +349,17 @@ pub(crate) async fn only_a_read_in_each_data_center_repairs_the_other_one(stage:
     sides
         .insist(
             HERE,
-            Profile::WriteLocal,
+            ConsistencyProfile::WriteLocal,
             Cql::PutMeta,
             &fact("missed", "x"),
         )
         .await;
     let sides = stage.at(Phase::Healed).await;
     for (side, profile, expected) in [
-        (HERE, Profile::Read, Some(text("x"))),
-        (THERE, Profile::Read, None),
-        (HERE, Profile::Heal, Some(text("x"))),
-        (THERE, Profile::Read, Some(text("x"))),
+        (HERE, ConsistencyProfile::Read, Some(text("x"))),
+        (THERE, ConsistencyProfile::Read, None),
+        (HERE, ConsistencyProfile::Heal, Some(text("x"))),
+        (THERE, ConsistencyProfile::Read, Some(text("x"))),
     ] {
         assert_eq!(sides.value(side, profile, "missed").await, expected);
     }
@@ -340,11 +382,15 @@ pub(crate) async fn read_repair_writes_only_the_selected_columns(stage: Stage) {
     let head = [&key[..], &cells, &[CqlValue::BigInt(1)]].concat();
     let sides = stage.at(Phase::CutWithoutHints).await;
     sides
-        .insist(HERE, Profile::WriteLocal, Cql::PutHead, &head)
+        .insist(HERE, ConsistencyProfile::WriteLocal, Cql::PutHead, &head)
         .await;
     let sides = stage.at(Phase::Healed).await;
-    sides.rows(HERE, Profile::Heal, Cql::FindOwners, &key).await;
-    let repaired = sides.rows(THERE, Profile::Read, Cql::ReadChunk, &key).await;
+    sides
+        .rows(HERE, ConsistencyProfile::Heal, Cql::FindOwners, &key)
+        .await;
+    let repaired = sides
+        .rows(THERE, ConsistencyProfile::Read, Cql::ReadChunk, &key)
+        .await;
     let expected = [None, None, None, Some(chunks), None, None, Some(blob())];
     assert_eq!(repaired, [expected]);
 }
@@ -355,7 +401,7 @@ pub(crate) async fn read_repair_writes_only_the_rows_that_were_read(stage: Stage
         sides
             .insist(
                 HERE,
-                Profile::WriteLocal,
+                ConsistencyProfile::WriteLocal,
                 Cql::PutName,
                 &name("rows", local),
             )
@@ -363,43 +409,71 @@ pub(crate) async fn read_repair_writes_only_the_rows_that_were_read(stage: Stage
     }
     let sides = stage.at(Phase::Healed).await;
     sides
-        .rows(HERE, Profile::Heal, Cql::HealName, &name("rows", "b")[..3])
+        .rows(
+            HERE,
+            ConsistencyProfile::Heal,
+            Cql::HealName,
+            &name("rows", "b")[..3],
+        )
         .await;
-    assert_eq!(sides.names(THERE, Profile::Read, "rows").await, [text("b")]);
+    assert_eq!(
+        sides.names(THERE, ConsistencyProfile::Read, "rows").await,
+        [text("b")]
+    );
 }
 
 pub(crate) async fn read_repair_spreads_a_deletion(stage: Stage) {
     let row = name("deleted", "a");
     stage
         .sides
-        .insist(HERE, Profile::Write, Cql::PutName, &row)
+        .insist(HERE, ConsistencyProfile::Write, Cql::PutName, &row)
         .await;
     let sides = stage.at(Phase::CutWithoutHints).await;
     let deletion = [&[CqlValue::BigInt(2)], &row[..3]].concat();
     sides
-        .insist(HERE, Profile::WriteLocal, Cql::DropName, &deletion)
+        .insist(
+            HERE,
+            ConsistencyProfile::WriteLocal,
+            Cql::DropName,
+            &deletion,
+        )
         .await;
     let sides = stage.at(Phase::Healed).await;
     assert_eq!(
-        sides.names(THERE, Profile::Read, "deleted").await,
+        sides
+            .names(THERE, ConsistencyProfile::Read, "deleted")
+            .await,
         [text("a")]
     );
-    assert_eq!(sides.names(HERE, Profile::Heal, "deleted").await, []);
-    assert_eq!(sides.names(THERE, Profile::Read, "deleted").await, []);
+    assert_eq!(
+        sides.names(HERE, ConsistencyProfile::Heal, "deleted").await,
+        []
+    );
+    assert_eq!(
+        sides
+            .names(THERE, ConsistencyProfile::Read, "deleted")
+            .await,
+        []
+    );
 }
 
 pub(crate) async fn of_two_writes_with_one_timestamp_the_greater_wins_on_both_sides(stage: Stage) {
     let sides = stage.at(Phase::CutWithoutHints).await;
     for (side, value) in [(HERE, "b"), (THERE, "a")] {
         sides
-            .insist(side, Profile::WriteLocal, Cql::PutMeta, &fact("tie", value))
+            .insist(
+                side,
+                ConsistencyProfile::WriteLocal,
+                Cql::PutMeta,
+                &fact("tie", value),
+            )
             .await;
     }
     let sides = stage.at(Phase::Healed).await;
     for (side, profile) in [
-        (THERE, Profile::Heal),
-        (THERE, Profile::Read),
-        (HERE, Profile::Read),
+        (THERE, ConsistencyProfile::Heal),
+        (THERE, ConsistencyProfile::Read),
+        (HERE, ConsistencyProfile::Read),
     ] {
         assert_eq!(sides.value(side, profile, "tie").await, Some(text("b")));
     }
@@ -408,15 +482,25 @@ pub(crate) async fn of_two_writes_with_one_timestamp_the_greater_wins_on_both_si
 pub(crate) async fn a_dead_replica_stops_reads_at_all_but_no_quorum(stage: Stage) {
     let sides = stage.at(Phase::NodeDead).await;
     sides
-        .insist(HERE, Profile::Write, Cql::PutMeta, &fact("dead", "x"))
+        .insist(
+            HERE,
+            ConsistencyProfile::Write,
+            Cql::PutMeta,
+            &fact("dead", "x"),
+        )
         .await;
     for side in [HERE, THERE] {
         assert_eq!(
-            sides.value(side, Profile::Read, "dead").await,
+            sides.value(side, ConsistencyProfile::Read, "dead").await,
             Some(text("x"))
         );
         let read = sides
-            .read(side, Profile::Proof, Cql::ReadMeta, &[text("dead")])
+            .read(
+                side,
+                ConsistencyProfile::Proof,
+                Cql::ReadMeta,
+                &[text("dead")],
+            )
             .await;
         assert!(read.is_err(), "{read:?}");
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cassmail_simulation::cassandra::{
     Client, Cql, CqlValue, Failure, Fault, Layout, NodeState, Outcome, Request,
 };
-use cassmail_store_cassandra::connection::{Paging, Profile};
+use cassmail_store_cassandra::connection::{ConsistencyProfile, Paging};
 use parking_lot::Mutex;
 use scylla::value::{MaybeUnset, Row};
 
@@ -30,7 +30,10 @@ fn text(text: &str) -> CqlValue {
 async fn write(client: &Client, cql: Cql, values: &[CqlValue]) -> bool {
     let change = [(cql, values.iter().cloned().map(MaybeUnset::Set).collect())];
     let connection = client.connection();
-    connection.write(Profile::WriteLocal, &change).await.is_ok()
+    connection
+        .write(ConsistencyProfile::WriteLocal, &change)
+        .await
+        .is_ok()
 }
 
 async fn put(client: &Client, key: &str) -> bool {
@@ -43,7 +46,12 @@ async fn put(client: &Client, key: &str) -> bool {
 }
 
 /// The number of rows that a read finds; `None` if it fails.
-async fn count(client: &Client, profile: Profile, cql: Cql, key: &[CqlValue]) -> Option<usize> {
+async fn count(
+    client: &Client,
+    profile: ConsistencyProfile,
+    cql: Cql,
+    key: &[CqlValue],
+) -> Option<usize> {
     let key = key.iter().cloned().map(MaybeUnset::Set).collect();
     let connection = client.connection();
     let page = connection
@@ -53,7 +61,7 @@ async fn count(client: &Client, profile: Profile, cql: Cql, key: &[CqlValue]) ->
     Some(page.rows.deserialize::<Row>().expect("rows").len())
 }
 
-async fn has(client: &Client, profile: Profile, key: &str) -> bool {
+async fn has(client: &Client, profile: ConsistencyProfile, key: &str) -> bool {
     count(client, profile, Cql::ReadMeta, &[text(key)]).await == Some(1)
 }
 
@@ -68,13 +76,13 @@ async fn hints_cover_three_hours_of_a_cut_and_a_repair_the_rest() {
     }
     cluster.model.heal(1);
     cluster.pass(CONVERGENCE_TIME).await;
-    assert!(has(&there, Profile::Read, "early").await);
-    assert!(!has(&there, Profile::Read, "late").await);
+    assert!(has(&there, ConsistencyProfile::Read, "early").await);
+    assert!(!has(&there, ConsistencyProfile::Read, "late").await);
     assert_eq!(cluster.model.counters().replayed_hints, 3);
     assert_eq!(cluster.model.disagreements().len(), 1);
     cluster.pass(7 * DAY).await;
     assert_eq!(cluster.model.disagreements(), []);
-    assert!(has(&there, Profile::Read, "late").await);
+    assert!(has(&there, ConsistencyProfile::Read, "late").await);
 }
 
 #[tokio::test]
@@ -85,7 +93,7 @@ async fn a_hint_expires_after_a_day() {
     cluster.pass(DAY + CONVERGENCE_TIME).await;
     cluster.model.heal(1);
     cluster.pass(CONVERGENCE_TIME).await;
-    assert!(!has(&connect(&cluster, 1), Profile::Read, "key").await);
+    assert!(!has(&connect(&cluster, 1), ConsistencyProfile::Read, "key").await);
 }
 
 #[tokio::test]
@@ -99,7 +107,10 @@ async fn a_deleted_row_comes_back_after_a_cut_longer_than_gc_grace() {
         cluster.pass(days * DAY).await;
         cluster.model.heal(1);
         cluster.pass(CONVERGENCE_TIME).await;
-        assert_eq!(has(&here, Profile::Proof, "key").await, comes_back);
+        assert_eq!(
+            has(&here, ConsistencyProfile::Proof, "key").await,
+            comes_back
+        );
         assert_eq!(cluster.model.counters().purged_tombstones > 0, comes_back);
     }
 }
@@ -121,13 +132,13 @@ async fn half_of_a_large_ring_serves_some_keys_and_no_scan() {
     }
     assert!((10..90).contains(&written), "{written}");
     assert_eq!(
-        count(&client, Profile::Walk, Cql::ReadFacts, &[]).await,
+        count(&client, ConsistencyProfile::Walk, Cql::ReadFacts, &[]).await,
         None
     );
     cluster.model.calm();
     cluster.pass(CONVERGENCE_TIME).await;
     let versions = TestCluster::new(1, layout).count("meta", "k");
-    let found = count(&client, Profile::Walk, Cql::ReadFacts, &[]).await;
+    let found = count(&client, ConsistencyProfile::Walk, Cql::ReadFacts, &[]).await;
     assert_eq!(found, Some(versions + written));
 }
 
@@ -142,9 +153,9 @@ async fn a_late_write_arrives_after_its_sender_has_given_up() {
     );
     assert!(put(&client, "other").await);
     assert!(!put(&client, "late").await);
-    assert!(!has(&client, Profile::Read, "late").await);
+    assert!(!has(&client, ConsistencyProfile::Read, "late").await);
     cluster.pass(CONVERGENCE_TIME).await;
-    assert!(has(&client, Profile::Read, "late").await);
+    assert!(has(&client, ConsistencyProfile::Read, "late").await);
     assert_eq!(cluster.model.counters().late_writes, 1);
 }
 
@@ -162,7 +173,7 @@ async fn history(seed: u64) -> Vec<Request> {
     let client = connect(&cluster, 0);
     for key in (0..50).map(|key| key.to_string()) {
         put(&client, &key).await;
-        has(&client, Profile::Read, &key).await;
+        has(&client, ConsistencyProfile::Read, &key).await;
     }
     requests.lock().clone()
 }
