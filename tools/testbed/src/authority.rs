@@ -18,12 +18,12 @@ use rustls::{ClientConfig, ClientConnection, HandshakeKind, StreamOwned};
 
 use crate::{Wire, set_mode, without_verification};
 
-/// Issues certificates with P-256 keys. The serial number of each is its name.
+/// A CA that issues certificates with P-256 keys. Their common name is also their serial number.
 pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 /// A client certificate with its key.
 pub struct Device {
-    /// The certificate and its intermediate certificates, in DER form.
+    /// The certificate and the certificates of its issuers, in DER form.
     pub chain: Vec<Vec<u8>>,
     key: KeyPair,
 }
@@ -31,7 +31,7 @@ pub struct Device {
 /// A TLS client that keeps its session tickets.
 pub struct DeviceClient(Arc<ClientConfig>);
 
-fn parameters(name: &str, is_ca: IsCa) -> (CertificateParams, KeyPair) {
+fn parameters_and_key(name: &str, is_ca: IsCa) -> (CertificateParams, KeyPair) {
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name.push(DnType::CommonName, name);
     parameters.serial_number = Some(name.as_bytes().to_vec().into());
@@ -40,20 +40,20 @@ fn parameters(name: &str, is_ca: IsCa) -> (CertificateParams, KeyPair) {
 }
 
 impl Authority {
-    /// A self-signed authority.
+    /// A self-signed root CA.
     pub fn root(name: &str) -> Self {
-        let (parameters, key) = parameters(name, IsCa::Ca(BasicConstraints::Unconstrained));
+        let (parameters, key) = parameters_and_key(name, IsCa::Ca(BasicConstraints::Unconstrained));
         Self(CertifiedIssuer::self_signed(parameters, key).expect("a certificate"))
     }
 
-    /// An authority below this one.
+    /// An intermediate CA, signed by this CA.
     #[must_use]
     pub fn intermediate(&self, name: &str) -> Self {
-        let (parameters, key) = parameters(name, IsCa::Ca(BasicConstraints::Unconstrained));
+        let (parameters, key) = parameters_and_key(name, IsCa::Ca(BasicConstraints::Unconstrained));
         Self(CertifiedIssuer::signed_by(parameters, key, &self.0).expect("a certificate"))
     }
 
-    /// The certificate of the authority.
+    /// The CA's certificate in PEM form.
     pub fn pem(&self) -> String {
         self.0.pem()
     }
@@ -63,22 +63,23 @@ impl Authority {
         self.issue_with(name, |_| {})
     }
 
-    /// A client certificate with other parameters.
+    /// A client certificate whose parameters `adjust` changes before it is signed.
     pub fn issue_with(&self, name: &str, adjust: impl FnOnce(&mut CertificateParams)) -> Device {
-        let (mut parameters, key) = parameters(name, IsCa::ExplicitNoCa);
+        let (mut parameters, key) = parameters_and_key(name, IsCa::ExplicitNoCa);
         parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         adjust(&mut parameters);
-        let own = parameters.signed_by(&key, &self.0).expect("a certificate");
-        let chain = vec![own.der().to_vec(), self.0.der().to_vec()];
+
+        let certificate = parameters.signed_by(&key, &self.0).expect("a certificate");
+        let chain = vec![certificate.der().to_vec(), self.0.der().to_vec()];
         Device { chain, key }
     }
 
-    /// A current list in PEM form that revokes the certificates with these names.
+    /// A current CRL in PEM form that revokes the certificates with these names.
     pub fn list(&self, names: &[&str]) -> String {
         self.list_until(4000, names).pem().expect("a list")
     }
 
-    /// A revocation list whose next update is due in this year.
+    /// A CRL that revokes the certificates with these names. Its next update is due in `year`.
     pub fn list_until(&self, year: i32, names: &[&str]) -> CertificateRevocationList {
         let this_update = date_time_ymd(2020.min(year - 1), 1, 1);
         let revoked = names.iter().map(|name| RevokedCertParams {
@@ -87,6 +88,7 @@ impl Authority {
             reason_code: None,
             invalidity_date: None,
         });
+
         let list = CertificateRevocationListParams {
             this_update,
             next_update: date_time_ymd(year, 1, 1),
@@ -103,37 +105,51 @@ impl Device {
     /// Marks the certificate as version 1, which rcgen cannot create. That breaks its signature.
     #[must_use]
     pub fn with_version_1(mut self) -> Self {
-        let own = &mut self.chain[0];
-        let field = own.windows(5).position(|it| it == [0xa0, 3, 2, 1, 2]);
-        own[field.expect("version 3") + 4] = 0;
+        /// The version field in DER form. Its last byte counts from 0 (RFC 5280 4.1).
+        const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
+
+        let certificate = &mut self.chain[0];
+        let offset = certificate
+            .windows(VERSION_3.len())
+            .position(|bytes| bytes == VERSION_3)
+            .expect("version 3");
+        certificate[offset + VERSION_3.len() - 1] = 0;
         self
     }
 
     /// Writes certificate and key to `NAME.pem` and `NAME.key`, and returns these paths.
     pub fn write(&self, folder: &Path, name: &str) -> [PathBuf; 2] {
-        let [chain, key] = ["pem", "key"].map(|ending| folder.join(format!("{name}.{ending}")));
-        let text = BASE64_STANDARD.encode(&self.chain[0]);
-        let text = format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n");
-        std::fs::write(&chain, text).expect("free disk space");
-        std::fs::write(&key, self.key.serialize_pem()).expect("free disk space");
-        set_mode(&key, 0o600);
-        [chain, key]
+        let certificate_file = folder.join(format!("{name}.pem"));
+        let base64 = BASE64_STANDARD.encode(&self.chain[0]);
+        let pem = format!("-----BEGIN CERTIFICATE-----\n{base64}\n-----END CERTIFICATE-----\n");
+        std::fs::write(&certificate_file, pem).expect("free disk space");
+
+        let key_file = folder.join(format!("{name}.key"));
+        std::fs::write(&key_file, self.key.serialize_pem()).expect("free disk space");
+        set_mode(&key_file, 0o600);
+
+        [certificate_file, key_file]
     }
 
     /// Writes certificate and key, and returns the settings of a smarthost that name them.
     pub fn configure(&self, folder: &Path, name: &str) -> String {
-        let [chain, key] = self.write(folder, name);
-        let (chain, key) = (chain.display(), key.display());
-        format!("client_certificate = \"{chain}\"\nclient_key = \"{key}\"\n")
+        let [certificate_file, key_file] = self.write(folder, name);
+        format!(
+            "client_certificate = \"{}\"\nclient_key = \"{}\"\n",
+            certificate_file.display(),
+            key_file.display()
+        )
     }
 
     /// A client that shows this certificate, and accepts any server.
     pub fn client(&self) -> DeviceClient {
-        let key = any_supported_type(&PrivateKeyDer::Pkcs8(self.key.serialize_der().into()));
+        let key = any_supported_type(&PrivateKeyDer::Pkcs8(self.key.serialize_der().into()))
+            .expect("a supported key");
         let chain = self.chain.iter().cloned().map(Into::into).collect();
-        let key = CertifiedKey::new(chain, key.expect("a supported key"));
+        let certified_key = CertifiedKey::new(chain, key);
+
         let mut config = without_verification().expect("TLS");
-        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(key));
+        config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified_key));
         DeviceClient(Arc::new(config))
     }
 }
@@ -144,9 +160,11 @@ impl DeviceClient {
         let Wire::Clear(mut stream) = wire else {
             return Err(Error::other("TLS is active already"));
         };
+
         let name = "localhost".try_into().expect("a host name");
         let mut connection = ClientConnection::new(self.0.clone(), name).map_err(Error::other)?;
         connection.complete_io(&mut stream)?;
+
         let is_resumed = connection.handshake_kind() == Some(HandshakeKind::Resumed);
         let stream = StreamOwned::new(connection, stream);
         Ok((Wire::Tls(Box::new(stream)), is_resumed))

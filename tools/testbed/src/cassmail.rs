@@ -18,7 +18,7 @@ use crate::{Process, ProgramResult, Wait, monitoring_page, read_log};
 pub struct Cassmail {
     /// The binary, which may be replaced by another version.
     pub program: PathBuf,
-    /// The folder, which its owner creates and removes.
+    /// The folder for configuration and log. The caller creates and removes it.
     pub folder: PathBuf,
     launcher: fn(&Self) -> Command,
     configuration: Option<PathBuf>,
@@ -78,19 +78,20 @@ impl Cassmail {
         Ok(())
     }
 
-    /// Starts a [`command`](Self::command) without waiting. Its errors are appended to the log.
+    /// Starts a [`command`](Self::command) without waiting. Its stderr is appended to the log.
     pub fn spawn(&self, command: &mut Command) -> Result<Process> {
         let [stdout, log] = ["stdout", "log"].map(|name| self.folder.join(name));
         Process::start_with(command, Stdio::null(), &stdout, &log)
     }
 
-    /// Starts a command `serve`, and waits until the server is ready.
+    /// Starts a `serve` command, and waits until the server is ready.
     pub fn serve(&self, command: &mut Command, readiness: Readiness<'_>) -> Result<Process> {
         let interval = match readiness {
             Readiness::Greeting(_) => Duration::from_micros(500),
             _ => Duration::from_millis(10),
         };
         let wait = Wait::up_to(Self::TIMEOUT).every(interval);
+
         let process = self.spawn(command)?;
         process.wait_until(wait, || match readiness {
             Readiness::Monitoring(address) => {

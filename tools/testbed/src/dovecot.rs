@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::Result;
 
@@ -25,7 +26,7 @@ impl Dovecot {
         Self(format!("{}{name} = {value}\n", self.0))
     }
 
-    /// Adds a section such as `service pop3`. Dovecot merges those of one service.
+    /// Adds a section such as `service pop3`. Dovecot merges sections for the same service.
     pub fn section(self, name: &str, lines: &str) -> Self {
         Self(format!("{}{name} {{\n{lines}\n}}\n", self.0))
     }
@@ -54,31 +55,31 @@ impl Dovecot {
         self.section(&format!("service {service}"), &listener)
     }
 
-    /// Starts it, and waits until it listens on `port`. The configuration goes to `file`:
-    /// `local.conf` adds to that of Debian, `dovecot.conf` replaces it.
+    /// Starts Dovecot, and waits until it listens on `port`. The configuration goes to `file`:
+    /// `local.conf` adds to Debian's configuration, `dovecot.conf` replaces it.
     pub fn start(self, enclosure: &Enclosure, file: &str, port: u16) -> EnclosedProgram {
         let Self(text) = self.set("log_path", "/run/dovecot.log");
         enclosure.write(&format!("/etc/dovecot/{file}"), &text);
         enclosure.serve(&["dovecot", "-F"], port)
     }
 
-    /// Starts it on a machine, in addition to the configuration of Debian, and waits until
+    /// Starts Dovecot on a machine, in addition to the configuration of Debian, and waits until
     /// `doveadm` finds it.
     pub fn start_on(self, machine: &Machine) {
         let Self(text) = self.set("log_path", "/run/dovecot.log");
         machine.typed(&format!(
             "cat > /etc/dovecot/conf.d/99-test.conf << 'END'\n{text}END\ndovecot > /dev/null 2>&1"
         ));
-        let runs = || {
+
+        Wait::up_to(Duration::from_mins(1)).until("Dovecot runs", || {
             machine
                 .run("test -s /run/dovecot/master.pid")
                 .status
                 .success()
-        };
-        Wait::up_to(std::time::Duration::from_mins(1)).until("Dovecot runs", runs);
+        });
     }
 
-    /// Starts it with nothing but this configuration, and waits until it listens on `port`.
+    /// Starts Dovecot with nothing but this configuration, and waits until it listens on `port`.
     pub fn start_instance(mut self, folder: &Path, port: u16) -> Result<Instance> {
         for (setting, name) in [("base_dir", "run"), ("state_dir", "state")] {
             create_folder(&folder.join(name), 0o755);
@@ -86,6 +87,7 @@ impl Dovecot {
         }
         let file = folder.join("dovecot.conf");
         fs::write(&file, self.0)?;
+
         let mut command = Command::new("dovecot");
         command.args(["-F", "-c"]).arg(file);
         let instance = Instance {
@@ -93,6 +95,7 @@ impl Dovecot {
             port,
             stop: None,
         };
+
         instance.process.wait_for_port(port)?;
         Ok(instance)
     }

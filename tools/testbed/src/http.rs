@@ -22,6 +22,7 @@ pub fn http_request(
     let length = body.len();
     let header = format!("{header}Content-Length: {length}\r\nConnection: close\r\n");
     stream.write_all(format!("{request} HTTP/1.1\r\n{header}\r\n{body}").as_bytes())?;
+
     let mut response = Vec::new();
     match stream.read_to_end(&mut response) {
         Err(error) if error.kind() == ErrorKind::WouldBlock => Err(error).context("timeout"),
@@ -35,6 +36,7 @@ pub fn monitoring_page(address: SocketAddr, path: &str) -> Result<(u16, String)>
     let stream = TcpStream::connect(address)?;
     stream.set_read_timeout(Some(MONITORING_TIMEOUT))?;
     let response = http_request(stream, &format!("GET {path}"), "Host: localhost\r\n", "")?;
+
     let (header, body) = response.split_once("\r\n\r\n").context("no response")?;
     let status = header.split(' ').nth(1).context("no status")?;
     Ok((status.parse()?, body.to_owned()))
@@ -47,13 +49,14 @@ pub fn ask(wire: Wire, request: &str, token: &str) -> String {
 
 /// Sends a request like [`ask`], with additional header lines, each with its line end, and a JSON
 /// body.
-pub fn ask_with(wire: Wire, request: &str, token: &str, more: &str, body: &str) -> String {
+pub fn ask_with(wire: Wire, request: &str, token: &str, extra_header: &str, body: &str) -> String {
     let authorization = if token.is_empty() {
         String::new()
     } else {
         format!("Authorization: Bearer {token}\r\n")
     };
-    let header =
-        format!("Host: here.example\r\n{authorization}{more}Content-Type: application/json\r\n");
+    let header = format!(
+        "Host: here.example\r\n{authorization}{extra_header}Content-Type: application/json\r\n"
+    );
     http_request(wire, request, &header, body).expect("a response")
 }

@@ -1,4 +1,4 @@
-//! A server from the programs of the system, with all its files in a folder of its own.
+//! A server that is installed on the system, and runs with all its files in a folder of its own.
 //!
 //! Benchmarks start Postfix and Dovecot in this way: in an [`Enclosure`](crate::Enclosure), they
 //! would write through an overlay file system, which cassmail does not.
@@ -14,11 +14,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 /// A running server. Dropping it stops it in an orderly way, so that its helpers end too.
 #[derive(Debug)]
 pub struct Instance {
-    /// The ancestor of all its processes.
+    /// The ancestor of all the server's processes.
     pub process: Process,
-    /// Its port on the loopback.
+    /// The server's port on the loopback.
     pub port: u16,
-    /// The command that stops it; none if SIGTERM does.
+    /// The command that stops the server; `None` if SIGTERM does.
     pub(crate) stop: Option<Command>,
 }
 

@@ -14,9 +14,9 @@ use crate::{EnclosedProgram, Enclosure, Instance, Process, STARTUP, create_folde
 /// The log in an enclosure.
 const LOG: &str = "/var/log/postfix.log";
 
-/// Dovecot distinguishes its clients by their process IDs. Each enclosure counts them from one, so
-/// those of Postfix have to begin higher.
-const START: &str = "echo 10000 > /proc/sys/kernel/ns_last_pid; exec postfix start-fg";
+/// The command that starts Postfix with high process IDs. Dovecot tells its clients apart by these
+/// IDs, and each enclosure counts them from 1, so low IDs would collide with Dovecot's own.
+const START_COMMAND: &str = "echo 10000 > /proc/sys/kernel/ns_last_pid; exec postfix start-fg";
 
 /// The configuration of a Postfix.
 #[derive(Debug, Default)]
@@ -40,7 +40,8 @@ impl Postfix {
 
     /// Sets parameters, each as `name=value`.
     pub fn set_all(mut self, settings: &[&str]) -> Self {
-        self.settings.extend(settings.iter().map(|&it| it.into()));
+        self.settings
+            .extend(settings.iter().map(|&setting| setting.into()));
         self
     }
 
@@ -79,7 +80,7 @@ impl Postfix {
         self
     }
 
-    /// Starts it with Debian's configuration below this one, and waits until it listens on `port`.
+    /// Applies these settings to Debian's, starts Postfix, and waits until it listens on `port`.
     pub fn start(self, enclosure: &Enclosure, port: u16) -> EnclosedProgram {
         self.configure(enclosure);
         Self::start_configured(enclosure, port)
@@ -91,9 +92,11 @@ impl Postfix {
             let words = [&["postconf", option], words].concat();
             enclosure.run(&words).assert_success();
         };
+
         let postfix = self.set("maillog_file", LOG);
         let settings: Vec<_> = postfix.settings.iter().map(String::as_str).collect();
         postconf("-e", &settings);
+
         postconf("-MX", &["smtp/inet"]);
         if let Some(services) = postfix.without_chroot {
             postconf("-F", &[&format!("{services}/chroot=n")]);
@@ -104,9 +107,9 @@ impl Postfix {
         }
     }
 
-    /// Starts it with the configuration and the queue that the enclosure has.
+    /// Starts Postfix with the configuration and the queue that the enclosure has.
     pub fn start_configured(enclosure: &Enclosure, port: u16) -> EnclosedProgram {
-        enclosure.serve(&["sh", "-c", START], port)
+        enclosure.serve(&["sh", "-c", START_COMMAND], port)
     }
 
     /// The log of the Postfix in an enclosure.
@@ -114,14 +117,16 @@ impl Postfix {
         read_log(&program.enclosure.file(LOG))
     }
 
-    /// Starts it with nothing but this configuration, and waits until it greets on `port`.
+    /// Starts Postfix with nothing but this configuration, and waits until it greets on `port`.
     pub fn start_instance(self, folder: &Path, port: u16) -> Result<Instance> {
-        let folders = ["configuration", "queue", "data"].map(|name| folder.join(name));
-        for folder in &folders {
-            create_folder(folder, 0o755);
+        let configuration = folder.join("configuration");
+        let queue = folder.join("queue");
+        let data = folder.join("data");
+        for subfolder in [&configuration, &queue, &data] {
+            create_folder(subfolder, 0o755);
         }
-        let [configuration, queue, data] = folders;
         chown(&data, Some(user_id("postfix")?), None)?;
+
         let postfix = self
             .set("queue_directory", queue.display())
             .set("data_directory", data.display());
@@ -129,6 +134,7 @@ impl Postfix {
             |name, lines: &[String]| fs::write(configuration.join(name), lines.join("\n") + "\n");
         write("main.cf", &postfix.settings)?;
         write("master.cf", &postfix.services)?;
+
         let command = |verb| {
             let mut command = Command::new("postfix");
             command.arg("-c").arg(&configuration).arg(verb);
@@ -140,6 +146,7 @@ impl Postfix {
             // The process is a script that waits for the master, and passes no signal on.
             stop: Some(command("stop")),
         };
+
         instance.process.wait_until(STARTUP, || greets(port))?;
         Ok(instance)
     }
@@ -148,10 +155,10 @@ impl Postfix {
 /// The ID of a system user.
 fn user_id(name: &str) -> Result<u32> {
     let users = fs::read_to_string("/etc/passwd").context("there are no users")?;
-    let mut lines = users
+    users
         .lines()
-        .map(|line| line.split(':').collect::<Vec<_>>());
-    let found = lines.find(|fields| fields.first() == Some(&name));
-    let id = found.and_then(|fields| fields.get(2)?.parse().ok());
-    id.with_context(|| format!("there is no user {name}"))
+        .map(|line| line.split(':').collect::<Vec<_>>())
+        .find(|fields| fields.first() == Some(&name))
+        .and_then(|fields| fields.get(2)?.parse().ok())
+        .with_context(|| format!("there is no user {name}"))
 }

@@ -16,23 +16,29 @@ use rustix::process::{
 
 use crate::{Wait, installed, listens, read_log, settings, tail};
 
-/// For what a program does right after its start, also on a busy machine.
+/// The wait for a program's start and first actions; long enough for a busy machine.
 pub const STARTUP: Wait = Wait::up_to(Duration::from_mins(2)).every(Duration::from_millis(10));
 
 /// Time limit for the end of a killed process, which finishes its writes to the disk first.
 const KILL_TIMEOUT: Duration = Duration::from_mins(5);
+
+const NOT_POISONED: &str = "no thread panics while it holds the lock";
 
 /// A command with a process group of its own, and without the variables of cassmail. Where
 /// `setpriv` (util-linux) is installed, the program dies with the thread that starts it, even if
 /// the tests are killed and nothing is dropped.
 pub fn supervised(program: impl AsRef<Path>) -> Command {
     static HAS_SETPRIV: LazyLock<bool> = LazyLock::new(|| installed("setpriv"));
-    let mut command = Command::new(program.as_ref());
-    if *HAS_SETPRIV {
-        command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL", "--"]);
-        command.arg(program.as_ref());
-    }
+
+    let mut command = if *HAS_SETPRIV {
+        let mut setpriv = Command::new("setpriv");
+        setpriv
+            .args(["--pdeathsig", "KILL", "--"])
+            .arg(program.as_ref());
+        setpriv
+    } else {
+        Command::new(program.as_ref())
+    };
     command.process_group(0);
     settings::without_settings(command)
 }
@@ -53,7 +59,7 @@ pub struct Process {
 #[derive(Debug, Default)]
 struct ProgramEnd {
     status: Mutex<Option<ExitStatus>>,
-    came: Condvar,
+    status_changed: Condvar,
 }
 
 impl Process {
@@ -83,8 +89,11 @@ impl Process {
     pub(crate) fn watch(child: Child, command: &Command) -> Self {
         let pid = Pid::from_child(&child);
         let end = Arc::new(ProgramEnd::default());
-        let watched = Arc::clone(&end);
-        thread::spawn(move || reap(child, pid, &watched));
+        thread::spawn({
+            let end = Arc::clone(&end);
+            move || reap(child, pid, &end)
+        });
+
         Self {
             name: command.get_program().display().to_string(),
             pid,
@@ -110,15 +119,25 @@ impl Process {
 
     /// Waits until the condition is true. Fails at the time limit, or as soon as the program ends.
     pub fn wait_until(&self, wait: Wait, mut condition: impl FnMut() -> bool) -> Result<()> {
-        let waited = wait.until_ok(|| match self.wait(Duration::ZERO) {
-            _ if condition() => Ok(None),
-            Some(status) => Ok(Some(status)),
-            None => Err(()),
+        enum Outcome {
+            Ready,
+            Ended(ExitStatus),
+        }
+        struct StillWaiting;
+
+        let outcome = wait.until_ok(|| {
+            // Read the status first: a program may meet the condition just before it ends.
+            let status = self.wait(Duration::ZERO);
+            if condition() {
+                return Ok(Outcome::Ready);
+            }
+            status.map(Outcome::Ended).ok_or(StillWaiting)
         });
-        match waited {
-            Ok(None) => Ok(()),
-            Ok(Some(status)) => bail!(self.failure(&format!("ended with {status}"))),
-            Err(()) => bail!(self.failure("was not ready in time")),
+
+        match outcome {
+            Ok(Outcome::Ready) => Ok(()),
+            Ok(Outcome::Ended(status)) => bail!(self.failure(&format!("ended with {status}"))),
+            Err(StillWaiting) => bail!(self.failure("was not ready in time")),
         }
     }
 
@@ -135,11 +154,12 @@ impl Process {
     /// The exit status, if the program ends within `limit`.
     pub fn wait(&self, limit: Duration) -> Option<ExitStatus> {
         let status = self.end.status.lock().expect(NOT_POISONED);
-        let waited = self
+        let (status, _) = self
             .end
-            .came
-            .wait_timeout_while(status, limit, |status| status.is_none());
-        *waited.expect(NOT_POISONED).0
+            .status_changed
+            .wait_timeout_while(status, limit, |status| status.is_none())
+            .expect(NOT_POISONED);
+        *status
     }
 
     /// Whether the program has ended.
@@ -149,8 +169,8 @@ impl Process {
 
     /// Waits for the exit status; fails at the time limit.
     pub fn finish(&self, limit: Duration) -> Result<ExitStatus> {
-        let status = self.wait(limit);
-        status.with_context(|| self.failure(&format!("did not end within {limit:?}")))
+        self.wait(limit)
+            .with_context(|| self.failure(&format!("did not end within {limit:?}")))
     }
 
     /// Waits for the end; fails at the time limit, or if the program has failed.
@@ -190,26 +210,29 @@ impl Process {
 }
 
 pub(crate) fn spawn_child(command: &mut Command) -> Result<Child> {
-    let child = command.spawn();
-    child.with_context(|| format!("failed to start {}", command.get_program().display()))
+    command
+        .spawn()
+        .with_context(|| format!("failed to start {}", command.get_program().display()))
 }
 
 fn append_to(path: &Path) -> Result<File> {
-    let opened = File::options().create(true).append(true).open(path);
-    opened.with_context(|| format!("failed to open {}", path.display()))
+    File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .with_context(|| format!("failed to open {}", path.display()))
 }
 
-const NOT_POISONED: &str = "no thread panics while it holds the lock";
-
-/// Waits for the end, kills the processes that the program has left, and only then releases its
-/// process ID.
+/// Waits until the program ends, and kills the rest of its process group. Only then is the program
+/// reaped, since that frees its process ID for reuse.
 fn reap(mut child: Child, group: Pid, end: &ProgramEnd) {
-    let how = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
-    while waitid(WaitId::Pid(group), how).is_err_and(|error| error == Errno::INTR) {}
+    let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+    while waitid(WaitId::Pid(group), options).is_err_and(|error| error == Errno::INTR) {}
+
     let mut status = end.status.lock().expect(NOT_POISONED);
     let _ = kill_process_group(group, Signal::KILL);
     *status = child.wait().ok();
-    end.came.notify_all();
+    end.status_changed.notify_all();
 }
 
 impl Drop for Process {
@@ -228,6 +251,7 @@ mod tests {
     fn a_program_in_the_group_of_the_caller_is_killed_alone() {
         let sleep = Process::spawn(Command::new("sleep").arg("1000")).unwrap();
         assert!(sleep.finish(Duration::from_millis(20)).is_err());
+
         sleep.kill();
         let error = sleep.wait_until(STARTUP, || false).unwrap_err();
         assert!(error.to_string().contains("SIGKILL"), "{error}");
@@ -239,10 +263,12 @@ mod tests {
         command.stdout(Stdio::piped()).process_group(0);
         let mut child = spawn_child(command.args(["-c", "sleep 1000 & sleep 1000"])).unwrap();
         let mut stdout = child.stdout.take().unwrap();
+
         drop(Process::watch(child, &command));
-        let mut nothing = Vec::new();
+
+        let mut output = Vec::new();
         // The pipe ends when the last process that has it open has ended.
-        stdout.read_to_end(&mut nothing).unwrap();
-        assert_eq!(nothing, b"");
+        stdout.read_to_end(&mut output).unwrap();
+        assert_eq!(output, b"");
     }
 }

@@ -34,8 +34,13 @@ impl ProgramResult {
         reason = "often all that counts is that it succeeded"
     )]
     pub fn assert_success(self) -> Self {
-        let (status, stderr) = (self.status, &self.stderr);
-        assert!(status.success(), "{status}\n{}\n{stderr}", self.text());
+        assert!(
+            self.status.success(),
+            "{}\n{}\n{}",
+            self.status,
+            self.text(),
+            self.stderr
+        );
         self
     }
 }
@@ -54,14 +59,18 @@ pub(crate) fn try_run(
 ) -> Result<ProgramResult> {
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = spawn_child(command.stdin(Stdio::piped()).process_group(0))?;
+
     let writer = feed(&mut child, input.to_vec());
-    let stdout = drain(child.stdout.take().expect("standard output is a pipe"));
-    let stderr = drain(child.stderr.take().expect("standard error is a pipe"));
-    let status = Process::watch(child, command).wait(limit);
-    let status = status.with_context(|| format!("no end within {limit:?}: {command:?}"))?;
+    let stdout_reader = drain(child.stdout.take().expect("standard output is a pipe"));
+    let stderr_reader = drain(child.stderr.take().expect("standard error is a pipe"));
+
+    let status = Process::watch(child, command)
+        .wait(limit)
+        .with_context(|| format!("no end within {limit:?}: {command:?}"))?;
+
     writer.join().expect("writers do not panic");
-    let stdout = stdout.join().expect("readers do not panic");
-    let stderr = stderr.join().expect("readers do not panic");
+    let stdout = stdout_reader.join().expect("readers do not panic");
+    let stderr = stderr_reader.join().expect("readers do not panic");
     Ok(ProgramResult {
         status,
         stdout,
@@ -69,16 +78,16 @@ pub(crate) fn try_run(
     })
 }
 
-/// The command line of getmail, with a guard against a race in it; the script says which.
+/// The command line of getmail, with a workaround for a race that `getmail.py` describes.
 pub const GETMAIL: [&str; 3] = ["/usr/bin/python3", "-c", include_str!("getmail.py")];
 
 /// Whether the shell finds a program.
 pub fn installed(program: &str) -> bool {
-    let ask = Command::new("sh")
+    Command::new("sh")
         .arg("-c")
         .arg(format!("command -v {program}"))
-        .output();
-    ask.is_ok_and(|found| found.status.success())
+        .output()
+        .is_ok_and(|output| output.status.success())
 }
 
 fn feed(child: &mut Child, input: Vec<u8>) -> JoinHandle<()> {
@@ -87,11 +96,11 @@ fn feed(child: &mut Child, input: Vec<u8>) -> JoinHandle<()> {
     thread::spawn(move || drop(stdin.write_all(&input)))
 }
 
-fn drain(mut from: impl Read + Send + 'static) -> JoinHandle<Vec<u8>> {
+fn drain(mut pipe: impl Read + Send + 'static) -> JoinHandle<Vec<u8>> {
     thread::spawn(move || {
-        let mut all = Vec::new();
-        drop(from.read_to_end(&mut all));
-        all
+        let mut bytes = Vec::new();
+        drop(pipe.read_to_end(&mut bytes));
+        bytes
     })
 }
 
@@ -101,18 +110,18 @@ mod tests {
 
     #[test]
     fn a_program_gets_its_input_and_gives_its_output() {
-        let ended =
+        let result =
             run(&mut Command::new("cat"), b"octets", Duration::from_secs(10)).assert_success();
-        assert_eq!(ended.stdout, b"octets");
+        assert_eq!(result.stdout, b"octets");
     }
 
     #[test]
     fn background_processes_of_a_program_are_killed() {
         let mut command = Command::new("sh");
-        // The pipe would stay open as long as the second program has it.
-        let left = "sleep 1000 & exit 3";
-        let ended = run(command.args(["-c", left]), b"", Duration::from_secs(10));
-        assert_eq!(ended.status.code(), Some(3));
+        // If `sleep` survived, it would keep the pipes open, and `run` would not return.
+        let script = "sleep 1000 & exit 3";
+        let result = run(command.args(["-c", script]), b"", Duration::from_secs(10));
+        assert_eq!(result.status.code(), Some(3));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Starts Samba as the domain controller of clinic.example, and manages its users.
 //!
-//! The domain is provisioned in the layers, so each test has its own copy without waiting for that.
+//! The enclosure's layers contain a provisioned domain, so each test gets its own copy at once.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
@@ -12,13 +12,13 @@ const LDAPS_PORT: u16 = 636;
 /// A running domain controller that serves only LDAP.
 #[derive(Debug)]
 pub struct Samba {
-    /// Its own address on the loopback, since its ports cannot be changed.
+    /// A loopback address for this server alone, since Samba's ports cannot be changed.
     pub address: Ipv4Addr,
     program: EnclosedProgram,
 }
 
 impl Samba {
-    /// Starts it with the certificate in these files, and waits until it listens.
+    /// Starts Samba with the certificate in these files, and waits until it listens.
     pub fn start(enclosure: &Enclosure, chain: &Path, key: &Path) -> Self {
         let address = free_address(LDAPS_PORT).expect("the rights of root");
         let program = enclosure.start(&[
@@ -31,12 +31,13 @@ impl Samba {
             &format!("--option=tls keyfile={}", key.display()),
             "--option=tls cafile=",
         ]);
+
         let listens = || TcpStream::connect((address, LDAPS_PORT)).is_ok();
         program.process.wait_until(STARTUP, listens).expect("samba");
         Self { address, program }
     }
 
-    /// Locks a user out after so many wrong passwords.
+    /// Locks a user out after `count` wrong passwords.
     pub fn set_lockout_threshold(&self, count: u32) {
         let option = format!("--account-lockout-threshold={count}");
         let words = ["samba-tool", "domain", "passwordsettings", "set", &option];

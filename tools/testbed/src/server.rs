@@ -34,7 +34,7 @@ pub struct Options {
 /// A running server; dropping it kills the process and removes its data.
 #[derive(Debug)]
 pub struct Server {
-    /// Fields are dropped in their order, so it ends before its folder and keyspace are released.
+    /// Declared first, so that the process ends before its folder and keyspace are dropped.
     process: Process,
     setup: Setup,
 }
@@ -45,9 +45,9 @@ struct Setup {
     cassmail: Cassmail,
     /// The arguments after `serve`.
     arguments: Vec<String>,
-    offset: u16,
-    /// How far its clock is ahead.
-    ahead: Duration,
+    port_offset: u16,
+    /// How far the server's clock is ahead.
+    clock_ahead: Duration,
     folder: TempDir,
     keyspace: Option<Keyspace>,
 }
@@ -57,7 +57,8 @@ impl Server {
     pub fn start(options: Options) -> Self {
         let keyspace = (!options.memory).then(Keyspace::take).flatten();
         let mut setup = Setup::new(settings::binary(), keyspace);
-        let offset = setup.offset.to_string();
+
+        let offset = setup.port_offset.to_string();
         let data = setup.folder.path().join("data").display().to_string();
         let mut arguments = vec!["--dev", "--port-offset", &offset];
         match setup.keyspace.as_ref().map(Keyspace::configuration) {
@@ -71,6 +72,7 @@ impl Server {
             arguments.extend(["--store", "memory"]);
         }
         setup.arguments = arguments.into_iter().map(str::to_owned).collect();
+
         Self::launch(setup)
     }
 
@@ -81,15 +83,17 @@ impl Server {
 
     /// Starts a server with a configuration and additional tables in its file. If there is a
     /// certificate, `[tls]` is the open table at the end of the file.
-    pub fn configured_with(configuration: &Configuration, more: &str) -> Self {
+    pub fn configured_with(configuration: &Configuration, extra_tables: &str) -> Self {
         let keyspace = Keyspace::take();
         let store = keyspace.as_ref().map(Keyspace::configuration);
         let is_new = keyspace.as_ref().is_some_and(|keyspace| keyspace.is_new);
+
         let mut setup = Setup::new(settings::binary(), keyspace);
-        setup.configure(configuration, store, more);
+        setup.configure(configuration, store, extra_tables);
         if is_new {
             setup.run(&["store", "init"], "").assert_success();
         }
+
         Self::launch(setup)
     }
 
@@ -97,36 +101,46 @@ impl Server {
     /// tables that name the store if it is elsewhere.
     pub fn over(
         configuration: &Configuration,
-        more: &str,
+        extra_tables: &str,
         prepare: impl FnOnce(&Path) -> Option<String>,
     ) -> Self {
         let mut setup = Setup::new(settings::binary(), None);
         let store = prepare(setup.folder.path());
+
         // The embedded store recognizes the data of an earlier version by itself.
-        let is_migrated = store.is_some();
-        setup.configure(configuration, store, more);
-        if is_migrated {
+        let needs_migration = store.is_some();
+        setup.configure(configuration, store, extra_tables);
+        if needs_migration {
             setup
                 .run(&["store", "migrate", "--yes"], "")
                 .assert_success();
         }
+
         Self::launch(setup)
     }
 
-    /// Starts another server on the same keyspace, in the other data center; none if there is none.
-    /// It has to end before this one.
-    pub fn beside(&self, configuration: &Configuration, more: &str) -> Option<Self> {
+    /// Starts another server on the same keyspace, in the other data center; `None` without a
+    /// second data center. The new server has to end before this server.
+    pub fn beside(&self, configuration: &Configuration, extra_tables: &str) -> Option<Self> {
         let store = self.setup.keyspace.as_ref()?.configuration_of_the_other()?;
-        let binary = settings::binary();
-        Some(Self::of_binary(binary, store, configuration, more))
+        Some(Self::of_binary(
+            settings::binary(),
+            store,
+            configuration,
+            extra_tables,
+        ))
     }
 
-    /// Starts another server on the same keyspace, in the same data center; none if the store under
-    /// test is on no cluster.
-    pub fn next_to(&self, configuration: &Configuration, more: &str) -> Option<Self> {
+    /// Starts another server on the same keyspace, in the same data center; `None` unless the store
+    /// under test is Cassandra.
+    pub fn next_to(&self, configuration: &Configuration, extra_tables: &str) -> Option<Self> {
         let store = self.setup.keyspace.as_ref()?.configuration();
-        let binary = settings::binary();
-        Some(Self::of_binary(binary, store, configuration, more))
+        Some(Self::of_binary(
+            settings::binary(),
+            store,
+            configuration,
+            extra_tables,
+        ))
     }
 
     /// Starts a binary, which may be of another version, on the store that these tables name.
@@ -134,10 +148,10 @@ impl Server {
         binary: PathBuf,
         store: String,
         configuration: &Configuration,
-        more: &str,
+        extra_tables: &str,
     ) -> Self {
         let mut setup = Setup::new(binary, None);
-        setup.configure(configuration, Some(store), more);
+        setup.configure(configuration, Some(store), extra_tables);
         Self::launch(setup)
     }
 
@@ -190,7 +204,7 @@ impl Server {
 
     /// The number of a port of this server.
     pub fn port(&self, port: Port) -> u16 {
-        port as u16 + self.setup.offset
+        port as u16 + self.setup.port_offset
     }
 
     /// The process of the last start.
@@ -198,7 +212,7 @@ impl Server {
         &self.process
     }
 
-    /// The folder of its configuration file and its certificate.
+    /// The folder with the server's configuration file and certificate.
     pub fn folder(&self) -> &Path {
         self.setup.folder.path()
     }
@@ -211,17 +225,17 @@ impl Server {
     /// Sends SIGHUP, and waits until the log has a new line with this text.
     #[track_caller]
     pub fn hang_up(&self, words: &str) -> String {
-        let before = self.log().len();
+        let log_offset = self.log().len();
         self.process.signal(Signal::HUP);
-        self.logged(words, before)
+        self.logged(words, log_offset)
     }
 
-    /// Waits until the log has a line with this text, behind its first `behind` octets.
+    /// Waits for a log line with this text, and returns it. The search begins at byte `offset`.
     #[track_caller]
-    pub fn logged(&self, words: &str, behind: usize) -> String {
+    pub fn logged(&self, words: &str, offset: usize) -> String {
         STARTUP.until_some(words, || {
             let log = self.log();
-            let mut lines = log.get(behind..)?.split_inclusive('\n');
+            let mut lines = log.get(offset..)?.split_inclusive('\n');
             // The last line may be incomplete.
             let line = lines.find(|line| line.ends_with('\n') && line.contains(words))?;
             Some(line.trim_end().to_owned())
@@ -240,8 +254,9 @@ impl Server {
 
     /// Waits for the end that [`Server::terminate`] has requested.
     pub fn wait_until_ended(&self) {
-        let ended = self.process.succeed(Duration::from_mins(1));
-        ended.expect("an orderly end");
+        self.process
+            .succeed(Duration::from_mins(1))
+            .expect("an orderly end");
     }
 
     /// Kills the server, whatever it is doing, and waits until the process has ended.
@@ -249,20 +264,23 @@ impl Server {
         self.process.kill();
     }
 
-    /// Starts it again on the same data and ports, after it has ended.
+    /// Starts the server again on the same data and ports, after it has ended.
     pub fn start_again(&mut self) {
         self.process = self.setup.serve();
     }
 
-    /// Stops it in an orderly way and starts it again, for a server that will not become ready.
+    /// Restarts the server in an orderly way, and does not wait until it is ready.
     pub fn restart_without_waiting(&mut self) {
         self.terminate();
         self.wait_until_ended();
-        let process = self.setup.cassmail.spawn(&mut self.setup.serve_command());
-        self.process = process.expect("the server starts");
+        self.process = self
+            .setup
+            .cassmail
+            .spawn(&mut self.setup.serve_command())
+            .expect("the server starts");
     }
 
-    /// Stops it in an orderly way, and starts another binary with its configuration.
+    /// Stops the server in an orderly way, and starts another binary with its configuration.
     pub fn restart_as(&mut self, binary: PathBuf) {
         self.terminate();
         self.wait_until_ended();
@@ -270,12 +288,12 @@ impl Server {
         self.start_again();
     }
 
-    /// Stops it in an orderly way, and starts it again as if this time had passed. Needs
+    /// Stops the server in an orderly way, and starts it again as if this time had passed. Needs
     /// [`faketime`](crate::faketime).
     pub fn start_again_after(&mut self, time: Duration) {
         self.terminate();
         self.wait_until_ended();
-        self.setup.ahead += time;
+        self.setup.clock_ahead += time;
         self.start_again();
     }
 }
@@ -293,17 +311,24 @@ impl Setup {
     fn new(binary: PathBuf, keyspace: Option<Keyspace>) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         Self {
-            cassmail: Cassmail::new(binary, folder.path(), |it| supervised(&it.program)),
+            cassmail: Cassmail::new(binary, folder.path(), |cassmail| {
+                supervised(&cassmail.program)
+            }),
             arguments: Vec::new(),
-            offset: free_offset(),
-            ahead: Duration::ZERO,
+            port_offset: free_offset(),
+            clock_ahead: Duration::ZERO,
             folder,
             keyspace,
         }
     }
 
-    fn configure(&mut self, configuration: &Configuration, store: Option<String>, more: &str) {
-        let text = configuration.prepare(self.folder.path(), self.offset, store, more);
+    fn configure(
+        &mut self,
+        configuration: &Configuration,
+        store: Option<String>,
+        extra_tables: &str,
+    ) {
+        let text = configuration.prepare(self.folder.path(), self.port_offset, store, extra_tables);
         self.cassmail.configure(&text).expect("free disk space");
     }
 
@@ -313,22 +338,25 @@ impl Setup {
     }
 
     fn serve(&self) -> Process {
-        let address = (Ipv4Addr::LOCALHOST, Port::Admin as u16 + self.offset);
+        let address = (Ipv4Addr::LOCALHOST, Port::Admin as u16 + self.port_offset);
         let readiness = Readiness::Monitoring(address.into());
-        let process = self.cassmail.serve(&mut self.serve_command(), readiness);
-        process.expect("the server becomes ready")
+        self.cassmail
+            .serve(&mut self.serve_command(), readiness)
+            .expect("the server becomes ready")
     }
 
     fn serve_command(&self) -> Command {
         let mut command = self.cassmail.command(&["serve"]);
         command.args(&self.arguments);
+
         // A server that is killed does not remove its folder.
         command.env("TMPDIR", self.folder.path());
-        if !self.ahead.is_zero() {
-            set_ahead(&mut command, self.ahead);
+        if !self.clock_ahead.is_zero() {
+            set_ahead(&mut command, self.clock_ahead);
         }
-        let is_chosen = self.arguments.iter().any(|argument| argument == "--store");
-        if let Some(store) = settings::store().filter(|_| !is_chosen) {
+
+        let has_store_argument = self.arguments.iter().any(|argument| argument == "--store");
+        if let Some(store) = settings::store().filter(|_| !has_store_argument) {
             command.args(["--store", &store]);
         }
         command

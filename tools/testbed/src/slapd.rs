@@ -4,6 +4,9 @@ use std::path::Path;
 
 use crate::{EnclosedProgram, Enclosure};
 
+const SETTINGS_FILE: &str = "/etc/slapd.conf";
+const ENTRIES_FILE: &str = "/etc/entries.ldif";
+
 const SCHEMAS: &str = "include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
@@ -45,7 +48,7 @@ impl Slapd {
             .set(&format!("TLSCertificateKeyFile {}", key.display()))
     }
 
-    /// Adds a user below `cn=Users`, where Active Directory has them.
+    /// Adds a user below `cn=Users`, where Active Directory has its users.
     pub fn user(mut self, name: &str, address: &str, password: &str) -> Self {
         // As in a real directory, an entry has the same ID after a restart and on each server.
         let id = format!("00000000-0000-4000-8000-{:012}", self.users.len());
@@ -56,16 +59,15 @@ impl Slapd {
         self
     }
 
-    /// Starts it, and waits until it listens on the loopback. It logs each request.
+    /// Starts slapd, and waits until it listens on the loopback. It logs each request.
     pub fn start(&self, enclosure: &Enclosure, port: u16, tls_port: u16) -> EnclosedProgram {
-        let (settings, entries) = ("/etc/slapd.conf", "/etc/entries.ldif");
-        enclosure.write(
-            settings,
-            &[SCHEMAS, &self.settings.concat(), DATABASE].concat(),
-        );
-        enclosure.write(entries, &[FIRST_ENTRIES, &self.users.concat()].concat());
+        let settings = [SCHEMAS, &self.settings.concat(), DATABASE].concat();
+        let entries = [FIRST_ENTRIES, &self.users.concat()].concat();
+        enclosure.write(SETTINGS_FILE, &settings);
+        enclosure.write(ENTRIES_FILE, &entries);
+
         let commands = format!(
-            "slapadd -q -f {settings} -l {entries} && slapd -d stats -f {settings} \
+            "slapadd -q -f {SETTINGS_FILE} -l {ENTRIES_FILE} && slapd -d stats -f {SETTINGS_FILE} \
              -h 'ldap://127.0.0.1:{port} ldaps://127.0.0.1:{tls_port}'"
         );
         enclosure.serve(&["sh", "-c", &commands], tls_port)

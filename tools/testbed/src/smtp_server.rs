@@ -1,4 +1,4 @@
-//! An SMTP server that stores nothing, and replies as its owner says.
+//! An SMTP server that stores nothing, and whose replies a callback chooses.
 
 use std::io::{BufRead, BufReader, ErrorKind, Result, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -18,19 +18,20 @@ pub enum SmtpEvent<'a> {
 }
 
 /// Serves until the process ends; returns the address. Each connection has a thread and a clone of
-/// `session`, which returns the reply to an event without its line end, or none for success.
+/// `session`, which returns the reply to an event without its line end, or `None` for success.
 pub fn serve_smtp(
     address: (Ipv4Addr, u16),
     session: impl FnMut(SmtpEvent<'_>) -> Option<String> + Clone + Send + 'static,
 ) -> SocketAddr {
     let listener = TcpListener::bind(address).expect("the port is free");
     let address = listener.local_addr().expect("it has an address");
+
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             let mut session = session.clone();
             thread::spawn(move || {
                 // A client that is killed breaks its connection.
-                drop(talk(&stream, &mut session));
+                drop(run_session(&stream, &mut session));
                 session(SmtpEvent::Closed);
             });
         }
@@ -40,12 +41,12 @@ pub fn serve_smtp(
 
 /// The rest of the first line of a message that begins with `prefix`, such as `Subject: `.
 pub fn field_value(message: &[u8], prefix: &str) -> Option<String> {
-    let mut lines = message.split(|octet| *octet == b'\n');
+    let mut lines = message.split(|byte| *byte == b'\n');
     let value = lines.find_map(|line| line.strip_prefix(prefix.as_bytes()))?;
     Some(String::from_utf8_lossy(value.trim_ascii_end()).into_owned())
 }
 
-fn talk(
+fn run_session(
     mut stream: &TcpStream,
     mut session: impl FnMut(SmtpEvent<'_>) -> Option<String>,
 ) -> Result<()> {
@@ -54,8 +55,10 @@ fn talk(
         let reply = session(event).unwrap_or_else(|| success.to_owned());
         stream.write_all((reply + "\r\n").as_bytes())
     };
+
     reply(SmtpEvent::Connected, "220 next.example ESMTP")?;
     input.get_ref().set_nodelay(true)?;
+
     let mut line = String::new();
     while input.read_line(&mut line)? > 0 {
         let command = SmtpEvent::Command(&line);
@@ -79,7 +82,8 @@ fn talk(
 }
 
 fn read_message(input: &mut impl BufRead) -> Result<Vec<u8>> {
-    let (mut message, mut line) = (Vec::new(), Vec::new());
+    let mut message = Vec::new();
+    let mut line = Vec::new();
     while input.read_until(b'\n', &mut line)? > 0 {
         if line == b".\r\n" {
             return Ok(message);

@@ -18,61 +18,65 @@ impl Process {
         memory_of(self.id(), "VmHWM:")
     }
 
-    /// Resets its peak memory to the current value. proc(5), clear_refs.
+    /// Resets the process's peak memory to the current value. proc(5), clear_refs.
     pub fn forget_peak(&self) -> Result<()> {
         fs::write(format!("/proc/{}/clear_refs", self.id()), "5")
             .with_context(|| format!("cannot set the high-water mark of process {}", self.id()))
     }
 
-    /// The CPU time that it has used so far.
+    /// The CPU time that the process has used so far.
     pub fn cpu(&self) -> Result<Duration> {
         cpu_of(self.id())
     }
 }
 
-/// The resident memory of a process, in octets.
+/// The resident memory of a process, in bytes.
 pub fn resident(process: u32) -> Result<u64> {
     memory_of(process, "VmRSS:")
 }
 
 fn memory_of(process: u32, field: &str) -> Result<u64> {
     let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix(field));
-    let kibibytes = line.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-    let kibibytes = kibibytes.with_context(|| format!("process {process} has no {field}"))?;
+    let kibibytes = status
+        .lines()
+        .find_map(|line| line.strip_prefix(field))
+        .and_then(|value| value.trim().strip_suffix(" kB")?.parse::<u64>().ok())
+        .with_context(|| format!("process {process} has no {field}"))?;
     Ok(kibibytes * 1024)
 }
 
 /// The CPU time that the threads with this name have used so far.
 pub fn cpu_of_threads(process: u32, name: &str) -> Result<Duration> {
-    let mut used = Duration::ZERO;
+    let mut total = Duration::ZERO;
     for thread in fs::read_dir(format!("/proc/{process}/task"))? {
         // A thread that has just ended is left out.
         let Ok(stat) = fs::read_to_string(thread?.path().join("stat")) else {
             continue;
         };
         if stat.contains(&format!("({name})")) {
-            used += cpu_in(&stat).unwrap_or_default();
+            total += cpu_in(&stat).unwrap_or_default();
         }
     }
-    Ok(used)
+    Ok(total)
 }
 
 /// The CPU time that any process has used so far. proc(5), stat.
 pub fn cpu_of(process: u32) -> Result<Duration> {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat"));
-    let stat = stat.with_context(|| format!("cannot see process {process}"))?;
+    let stat = fs::read_to_string(format!("/proc/{process}/stat"))
+        .with_context(|| format!("cannot see process {process}"))?;
     cpu_in(&stat).with_context(|| format!("process {process} has no CPU time"))
 }
 
 /// User and system time; /proc counts hundredths of a second.
 fn cpu_in(stat: &str) -> Option<Duration> {
     const MILLISECONDS_PER_TICK: u64 = 10;
+
     // The second field is a name, which may have spaces and brackets; utime is the 14th.
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_ascii_whitespace().skip(11);
     let user: u64 = fields.next()?.parse().ok()?;
     let system: u64 = fields.next()?.parse().ok()?;
+
     Some(Duration::from_millis(
         (user + system) * MILLISECONDS_PER_TICK,
     ))

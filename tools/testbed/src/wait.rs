@@ -1,4 +1,4 @@
-//! Waits for what another program does without telling.
+//! Polls for a condition, with a time limit.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -45,17 +45,17 @@ impl Wait {
 
     /// Waits until the condition is true; panics at the time limit.
     #[track_caller]
-    pub fn until(self, what: &str, mut condition: impl FnMut() -> bool) {
-        self.until_some(what, || condition().then_some(()));
+    pub fn until(self, description: &str, mut condition: impl FnMut() -> bool) {
+        self.until_some(description, || condition().then_some(()));
     }
 
     /// Waits until `poll` finds something; panics at the time limit.
     #[track_caller]
-    pub fn until_some<T>(self, what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-        let Ok(found) = self.until_ok(|| poll().ok_or(())) else {
-            panic!("{what}: not within {:?}", self.limit);
+    pub fn until_some<T>(self, description: &str, mut poll: impl FnMut() -> Option<T>) -> T {
+        let Ok(value) = self.until_ok(|| poll().ok_or(())) else {
+            panic!("{description}: not within {:?}", self.limit);
         };
-        found
+        value
     }
 
     /// Waits until `poll` returns a text with these words; panics with the last text otherwise.
