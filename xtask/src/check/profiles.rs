@@ -1,4 +1,5 @@
-//! Checks that the profile `dist` optimizes each crate that `release` spares for a shorter build.
+//! Checks that the profile `dist` fully optimizes each crate for which `release` lowers the
+//! optimization to build faster.
 
 use std::fs;
 
@@ -6,7 +7,7 @@ use anyhow::Result;
 use toml::{Table, Value};
 use xtask::command::root;
 
-/// The crates that the package would have with less than full optimization.
+/// A message for each crate that `dist` would build with less than full optimization.
 pub(super) fn faults() -> Result<Vec<String>> {
     faults_in(&fs::read_to_string(root().join("Cargo.toml"))?)
 }
@@ -21,10 +22,13 @@ fn faults_in(manifest: &str) -> Result<Vec<String>> {
             .as_table()
     };
     let level_in_dist = |name: &str| packages("dist")?.get(name)?.get("opt-level");
-    let spared = packages("release").into_iter().flat_map(Table::keys);
-    let missing = spared.filter(|name| level_in_dist(name) != Some(&Value::Integer(3)));
-    let fault = |name| format!("Cargo.toml: profile.dist.package needs {name}.opt-level = 3");
-    Ok(missing.map(fault).collect())
+
+    Ok(packages("release")
+        .into_iter()
+        .flat_map(Table::keys)
+        .filter(|name| level_in_dist(name) != Some(&Value::Integer(3)))
+        .map(|name| format!("Cargo.toml: profile.dist.package needs {name}.opt-level = 3"))
+        .collect())
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use xtask::setup::is_ci;
 
 use super::tally::Tally;
 
-/// Finds the journal's file for the sources as they are now; none if they have no name.
+/// Finds the journal's file for the current sources; `None` if they have uncommitted changes.
 type Locate = fn() -> Result<Option<PathBuf>>;
 
 /// A file with a line of JSON for each step.
@@ -20,11 +20,11 @@ type Locate = fn() -> Result<Option<PathBuf>>;
 pub(super) struct Journal {
     path: PathBuf,
     locate: Locate,
-    earlier: HashMap<String, Tally>,
+    earlier_results: HashMap<String, Tally>,
 }
 
 impl Journal {
-    /// The journal of the commit that is checked out; none if files differ from it.
+    /// The journal of the commit that is checked out; `None` if files differ from it.
     pub(super) fn of_this_commit() -> Result<Option<Self>> {
         Self::open(file_of_this_commit)
     }
@@ -34,44 +34,50 @@ impl Journal {
             say("some changes are not committed, so a later run cannot continue this one");
             return Ok(None);
         };
+
         // A step whose line is missing or incomplete runs again.
         let text = fs::read_to_string(&path).unwrap_or_default();
-        let earlier = text
+        let earlier_results: HashMap<_, _> = text
             .lines()
-            .filter_map(|line| serde_json::from_str(line).ok());
-        let earlier: HashMap<_, _> = earlier.collect();
-        if !earlier.is_empty() {
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect();
+        if !earlier_results.is_empty() {
             say(&format!(
                 "continuing an earlier run; to start again, remove {}",
                 path.display()
             ));
         }
+
         Ok(Some(Self {
             path,
             locate,
-            earlier,
+            earlier_results,
         }))
     }
 
     /// The result of a step, if it has passed in an earlier run.
     pub(super) fn get(&self, step: &str) -> Option<Tally> {
-        self.earlier.get(step).copied()
+        self.earlier_results.get(step).copied()
     }
 
     /// Records a step that has run to its end and passed, unless the sources have changed.
     pub(super) fn record(&self, step: &str, tally: Tally) -> Result<()> {
-        // Outside of CI, a test may be skipped for a program that the next run has.
+        // Outside of CI, a test is skipped if its program is missing; the next run may find it.
         let is_complete = tally.skipped == 0 || is_ci();
         if !is_complete || (self.locate)()?.as_ref() != Some(&self.path) {
             return Ok(());
         }
+
         let line = serde_json::to_string(&(step, tally))? + "\n";
-        let file = File::options().create(true).append(true).open(&self.path);
-        let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
-        written.with_context(|| format!("failed to write {}", self.path.display()))
+        File::options()
+            .create(true)
+            .append(true)
+            .open(&self.path)
+            .and_then(|mut file| file.write_all(line.as_bytes()))
+            .with_context(|| format!("failed to write {}", self.path.display()))
     }
 
-    /// Ends the journal after a complete run, so that the next one tests everything again.
+    /// Removes the journal after a complete run, so that the next run tests everything again.
     pub(super) fn remove(self) -> Result<()> {
         if self.path.exists() {
             fs::remove_file(&self.path)?;
@@ -84,6 +90,7 @@ fn file_of_this_commit() -> Result<Option<PathBuf>> {
     if !output(command("git", &["status", "--porcelain"]))?.is_empty() {
         return Ok(None);
     }
+
     let commit = output(command("git", &["rev-parse", "HEAD"]))?;
     let folder = root().join("target/ci");
     fs::create_dir_all(&folder)?;

@@ -29,18 +29,19 @@ pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Plants the faults, in the processor time that other tests leave: simulated time does not mind.
-/// Each is a step, so that an interruption costs only one.
+/// Runs the simulation with each planted fault, at the lowest priority: it uses virtual time, so
+/// delays do no harm. Each fault is its own step, so an interruption loses only that fault's run.
 pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
     for patch in fs::read_dir(root().join(SIMULATION).join("planted"))? {
-        let mut planting = command("nice", &["-n", "19"]);
-        planting.arg(binary("lab")?.get_program());
-        planting
+        let mut simulation = command("nice", &["-n", "19"]);
+        simulation.arg(binary("lab")?.get_program());
+        simulation
             .args(["simulate", "--planted"])
             .args(patch?.path().file_stem());
-        // Unlike the other builds, this one is repeated with a few changed lines.
-        planting.env_remove("CARGO_INCREMENTAL");
-        runner.run(Step::task(planting).with_extra_time())?;
+        // Incremental compilation pays here: each fault changes only a few lines.
+        simulation.env_remove("CARGO_INCREMENTAL");
+
+        runner.run(Step::task(simulation).with_extra_time())?;
     }
     Ok(())
 }

@@ -11,19 +11,19 @@ use super::programs::TestProgram;
 /// Arguments of the test harness that select tests.
 pub(super) type Filters = &'static [&'static str];
 
-/// What is run, reported and recorded as one.
+/// The unit that CI runs, reports and records in its journal.
 #[derive(Debug)]
 pub(super) struct Step {
-    /// Unique in a run of CI, since the journal finds the step by it.
+    /// The step's key in the journal, so it must be unique in a run of CI.
     pub(super) name: String,
     pub(super) command: Command,
-    /// Whether it prints a result for each test. Otherwise its exit code is its one result.
+    /// Whether the program prints a result for each test. Otherwise its exit code is the result.
     pub(super) has_harness: bool,
-    /// The number of tests that count as skipped if it does not run.
+    /// The number of tests that count as skipped if the step does not run.
     pub(super) test_count: usize,
-    /// Whether it also runs when the budget is spent.
+    /// Whether the step also runs when the time budget is spent.
     pub(super) is_core: bool,
-    /// How much longer than other steps it may show no progress.
+    /// Added to the time for which the step may show no progress.
     pub(super) extra_time: Duration,
 }
 
@@ -31,14 +31,16 @@ impl Step {
     /// The tests of a program that the filters select.
     ///
     /// # Errors
-    /// The program cannot list them.
+    /// The program cannot list its tests.
     pub(super) fn tests(program: &TestProgram, filters: Filters) -> Result<Self> {
+        let name = [&[&*program.folder, &*program.target], filters]
+            .concat()
+            .join(" ");
         let mut command = program.command();
         command.args(filters);
+
         Ok(Self {
-            name: [&[&*program.folder, &*program.target], filters]
-                .concat()
-                .join(" "),
+            name,
             command,
             has_harness: true,
             test_count: program.names(filters)?.len(),
@@ -59,7 +61,7 @@ impl Step {
         }
     }
 
-    /// Makes the step a part of the core.
+    /// Makes the step a part of the core, which also runs when the time budget is spent.
     pub(super) fn in_core(mut self) -> Self {
         self.is_core = true;
         self
@@ -71,7 +73,7 @@ impl Step {
         self
     }
 
-    /// Sets the step's environment, and adds a description of that to its name.
+    /// Sets the step's environment, and adds `description` to the step's name.
     pub(super) fn with(mut self, description: &str, configure: impl FnOnce(&mut Command)) -> Self {
         self.name = format!("{} ({description})", self.name);
         configure(&mut self.command);

@@ -10,15 +10,15 @@ use super::tally::failed_test;
 /// Maximum time without the result of a test. The longest test waits for ten minutes.
 pub(super) const HANG_TIMEOUT: Duration = Duration::from_mins(15);
 
-/// How a test with many cases says that it does not hang; its name follows.
-const PROGRESS: &str = "progress: ";
+/// The prefix of a line by which a long test reports progress. The test's name follows.
+const PROGRESS_PREFIX: &str = "progress: ";
 
 /// Why a program is stopped.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// Its remaining tests count as skipped.
+    /// The program's remaining tests count as skipped.
     BudgetSpent,
-    /// It has failed. These tests have no result.
+    /// The program hangs, which is a failure. These tests have no result.
     Hang(Vec<String>),
 }
 
@@ -30,10 +30,18 @@ pub(super) struct Watchdog {
     last_progress: Duration,
     /// The running tests that the harness has called slow, which it does after a minute.
     slow_tests: Vec<String>,
-    /// When the budget ended, and the slow tests of that time that have shown no progress since.
-    overtime: Option<(Duration, Vec<String>)>,
-    /// Whether a test has failed. Only at its end does the program say why.
+    /// `None` until the budget is spent.
+    overtime: Option<Overtime>,
+    /// Whether a test has failed. The harness prints the reason only when the program ends.
     has_failure: bool,
+}
+
+/// The time after the end of the budget.
+#[derive(Debug)]
+struct Overtime {
+    start: Duration,
+    /// The tests that were slow at `start`, and have shown no progress since.
+    stalled_tests: Vec<String>,
 }
 
 impl Watchdog {
@@ -44,7 +52,7 @@ impl Watchdog {
         }
     }
 
-    /// Reads the new lines of the output so far. None while the program may continue.
+    /// Reads the new lines of the output so far. Returns `None` while the program may continue.
     pub(super) fn check(
         &mut self,
         output: &[String],
@@ -55,31 +63,39 @@ impl Watchdog {
             self.read(line, now);
         }
         self.lines_read = output.len();
+
         if now >= self.last_progress + self.timeout {
             return Some(Stop::Hang(self.slow_tests.clone()));
         }
         if !is_budget_spent {
             return None;
         }
-        let (since, awaited) = self
-            .overtime
-            .get_or_insert_with(|| (now, self.slow_tests.clone()));
-        let is_late = now >= *since + self.timeout;
-        if !awaited.is_empty() {
-            return is_late.then(|| Stop::Hang(awaited.clone()));
+
+        let overtime = self.overtime.get_or_insert_with(|| Overtime {
+            start: now,
+            stalled_tests: self.slow_tests.clone(),
+        });
+        let has_timed_out = now >= overtime.start + self.timeout;
+        if !overtime.stalled_tests.is_empty() {
+            return has_timed_out.then(|| Stop::Hang(overtime.stalled_tests.clone()));
         }
-        (is_late || self.last_progress > *since && !self.has_failure).then_some(Stop::BudgetSpent)
+
+        let has_progressed = self.last_progress > overtime.start;
+        (has_timed_out || (has_progressed && !self.has_failure)).then_some(Stop::BudgetSpent)
     }
 
     fn read(&mut self, line: &str, now: Duration) {
         self.has_failure |= failed_test(line).is_some();
+
         self.slow_tests.extend(slow_test(line).map(str::to_owned));
-        let finished = finished_test(line);
-        self.slow_tests.retain(|test| Some(&**test) != finished);
-        if let Some(name) = finished.or_else(|| line.strip_prefix(PROGRESS)) {
+        let finished_name = finished_test(line);
+        self.slow_tests
+            .retain(|test| Some(&**test) != finished_name);
+
+        if let Some(name) = finished_name.or_else(|| line.strip_prefix(PROGRESS_PREFIX)) {
             self.last_progress = now;
-            if let Some((_, awaited)) = &mut self.overtime {
-                awaited.retain(|test| test != name);
+            if let Some(overtime) = &mut self.overtime {
+                overtime.stalled_tests.retain(|test| test != name);
             }
         }
     }
@@ -87,15 +103,16 @@ impl Watchdog {
 
 /// The name in `test a::b has been running for over 60 seconds`.
 fn slow_test(line: &str) -> Option<&str> {
-    Some(
-        line.strip_prefix("test ")?
-            .split_once(" has been running for over ")?
-            .0,
-    )
+    let (name, _) = line
+        .strip_prefix("test ")?
+        .split_once(" has been running for over ")?;
+    Some(name)
 }
 
-/// The name in `test a::b ... ok`. With one thread the harness calls no test slow, but prints the
-/// beginning of this line before the test; then it is the last line of a program that was stopped.
+/// The name in `test a::b ... ok`.
+///
+/// With one thread, the harness reports no slow tests, but prints `test a::b ... ` before it runs
+/// the test. The last line of a stopped program then names the test that was running.
 pub(super) fn finished_test(line: &str) -> Option<&str> {
     let (name, _) = line.strip_prefix("test ")?.split_once(" ... ")?;
     Some(name.trim_end_matches(" - should panic"))
@@ -107,16 +124,20 @@ mod tests {
 
     const SLOW: &str = "test a has been running for over 60 seconds";
 
-    /// The minute in which a program is stopped that prints these lines in these minutes.
+    /// When and why a program is stopped that prints each line in the given minute.
     fn stop(lines: &[(u64, &str)], budget: u64) -> (u64, Stop) {
-        let (mut watchdog, mut output) = (Watchdog::new(HANG_TIMEOUT), Vec::new());
-        let stopped = (0..100).find_map(|minute| {
-            let printed = lines.iter().filter(|(at, _)| *at == minute);
-            output.extend(printed.map(|(_, line)| (*line).to_owned()));
-            let stop = watchdog.check(&output, Duration::from_mins(minute), minute >= budget);
-            Some((minute, stop?))
-        });
-        stopped.unwrap()
+        let mut watchdog = Watchdog::new(HANG_TIMEOUT);
+        let mut output = Vec::new();
+
+        (0..100)
+            .find_map(|minute| {
+                let new_lines = lines.iter().filter(|(at, _)| *at == minute);
+                output.extend(new_lines.map(|(_, line)| (*line).to_owned()));
+                let stop =
+                    watchdog.check(&output, Duration::from_mins(minute), minute >= budget)?;
+                Some((minute, stop))
+            })
+            .unwrap()
     }
 
     #[test]
