@@ -26,6 +26,7 @@ impl ClientRun<'_> {
             TlsMode::Upgrade => Some("--tls"),
             TlsMode::Implicit => Some("--tls-on-connect"),
         });
+
         if self.endpoint.is_submission() {
             command.args(["--auth", mechanism, "--auth-user", "alice@example.org"]);
             command.args(["--auth-password", PASSWORD]);
@@ -33,83 +34,89 @@ impl ClientRun<'_> {
         command
     }
 
-    /// A command for msmtp that sends its input as alice, with more settings. Submission ports get
+    /// A command for msmtp that sends its input as alice, with extra settings. Submission ports get
     /// a login with this mechanism.
-    pub(crate) fn msmtp(&self, mechanism: &str, more: &str) -> Command {
-        let mut config = format!("from alice@example.org\n{more}");
+    pub(crate) fn msmtp(&self, mechanism: &str, settings: &str) -> Command {
+        let mut config = format!("from alice@example.org\n{settings}");
         if self.endpoint.is_submission() {
             config += &login_lines("alice@example.org", mechanism);
         }
+
         let mut command = self.msmtp_or_mpop("msmtp", &config);
         command.args(["--", &self.endpoint.address()]);
         command
     }
 
-    /// Runs mpop with more settings. It leaves the mail on the server.
-    pub(crate) fn mpop(&self, mechanism: &str, more: &str) {
+    /// Runs mpop with extra settings. It leaves the mail on the server.
+    pub(crate) fn mpop(&self, mechanism: &str, settings: &str) {
         let login = login_lines(&self.endpoint.address(), mechanism);
         let home = self.home.display();
-        let config = format!("{login}keep on\nuidls_file {home}/uidls\n{more}");
+        let config = format!("{login}keep on\nuidls_file {home}/uidls\n{settings}");
         run_successfully(self.msmtp_or_mpop("mpop", &config).arg("--quiet"), b"");
     }
 
-    fn msmtp_or_mpop(&self, program: &str, more: &str) -> Command {
-        let on = |yes: bool| if yes { "on" } else { "off" };
+    fn msmtp_or_mpop(&self, program: &str, settings: &str) -> Command {
+        let on_off = |is_on: bool| if is_on { "on" } else { "off" };
         let config = format!(
             "account default\nhost 127.0.0.1\nport {}\ntimeout 60\n\
-             tls {}\ntls_starttls {}\ntls_certcheck off\n{more}",
+             tls {}\ntls_starttls {}\ntls_certcheck off\n{settings}",
             self.port(),
-            on(self.endpoint.tls != TlsMode::Clear),
-            on(self.endpoint.tls == TlsMode::Upgrade)
+            on_off(self.endpoint.tls != TlsMode::Clear),
+            on_off(self.endpoint.tls == TlsMode::Upgrade)
         );
         let config = self.write(&format!("{program}rc"), config.as_bytes());
+
         let mut command = self.command(program);
         command.arg(format!("--file={}", config.display()));
         command
     }
 
-    /// Runs mutt as alice on the file `mailbox`. `more` ends with the keys to press.
-    pub(crate) fn mutt_sending(&self, more: &str) {
-        let (scheme, port) = (self.endpoint.scheme("smtp"), self.port());
+    /// Runs mutt as alice on the file `mailbox`. `settings` end with the keys to press.
+    pub(crate) fn mutt_sending(&self, settings: &str) {
+        let scheme = self.endpoint.scheme("smtp");
+        let port = self.port();
         let user = if self.endpoint.is_submission() {
             "alice%40example.org@"
         } else {
             ""
         };
         let home = self.home.display();
+
         self.mutt(&format!(
             "set smtp_url = \"{scheme}://{user}127.0.0.1:{port}/\"\n\
              set smtp_pass = \"{PASSWORD}\"\nset from = \"alice@example.org\"\n\
              set envelope_from_address = \"alice@example.org\"\nset use_envelope_from = yes\n\
-             set spoolfile = \"{home}/mailbox\"\nset bounce = yes\n{more}"
+             set spoolfile = \"{home}/mailbox\"\nset bounce = yes\n{settings}"
         ));
     }
 
-    /// Runs mutt on the mailbox of the endpoint. `more` ends with the keys to press.
-    pub(crate) fn mutt_fetching(&self, more: &str) {
-        let (scheme, port) = (self.endpoint.scheme("pop"), self.port());
+    /// Runs mutt on the mailbox of the endpoint. `settings` end with the keys to press.
+    pub(crate) fn mutt_fetching(&self, settings: &str) {
+        let scheme = self.endpoint.scheme("pop");
+        let port = self.port();
         let account = self.endpoint.account;
+
         self.mutt(&format!(
             "set spoolfile = \"{scheme}://{account}%40example.org@127.0.0.1:{port}/\"\n\
              set pop_pass = \"{PASSWORD}\"\n\
-             set pop_delete = no\nset delete = no\nset pipe_decode = no\n{more}"
+             set pop_delete = no\nset delete = no\nset pipe_decode = no\n{settings}"
         ));
     }
 
-    fn mutt(&self, more: &str) {
+    fn mutt(&self, settings: &str) {
         let is_upgraded = self.endpoint.tls == TlsMode::Upgrade;
         let starttls = if is_upgraded { "yes" } else { "no" };
         let config = format!(
             "set ssl_starttls = {starttls}\nset ssl_force_tls = {starttls}\n\
              set ssl_verify_host = no\nset ssl_verify_dates = no\nset certificate_file = \"{}\"\n\
              set folder = \"{}\"\nset quit = yes\nset wait_key = no\nset sleep_time = 0\n\
-             set hostname = client.example\nset sort = mailbox-order\n{more}",
+             set hostname = client.example\nset sort = mailbox-order\n{settings}",
             self.certificate().display(),
             self.home.display()
         );
         let config = self.write("muttrc", config.as_bytes());
-        // The terminal stays open without input, since mutt would take the end of its input for a
-        // key.
+
+        // The FIFO keeps the terminal's input open: mutt would take end of file for a key press.
         let terminal = format!(
             "mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
             config.display()

@@ -23,11 +23,28 @@ cat /run/boot.log
 exit 1
 ";
 
+/// Puts the real `systemctl` where [`BOOT`] expects it, and boots.
+fn boot(machine: &DebianMachine) {
+    let layers = cassmail_testbed::layers("systemd").expect("it is installed");
+    let candidates = [
+        layers.join("usr/bin/systemctl"),
+        "/usr/bin/systemctl".into(),
+    ];
+    let systemctl = candidates
+        .iter()
+        .find(|path| path.exists())
+        .expect("it is installed");
+    std::fs::copy(systemctl, machine.file("/run/systemctl")).expect("free disk space");
+
+    machine.typed(BOOT);
+}
+
 #[test]
 fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
     let Some(machine) = DebianMachine::with_program("systemd") else {
         return;
     };
+
     machine.install();
     machine.typed(&format!(
         "{SETUP} --accept-acme-terms --no-start
@@ -35,25 +52,17 @@ fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
         mkdir /etc/systemd/system/cassmail.service.d
         printf '[Unit]\\nAfter=apache2.service' > /etc/systemd/system/cassmail.service.d/late.conf"
     ));
-    let layers = cassmail_testbed::layers("systemd").expect("it is installed");
-    let real = [
-        layers.join("usr/bin/systemctl"),
-        "/usr/bin/systemctl".into(),
-    ];
-    let real = real
-        .iter()
-        .find(|path| path.exists())
-        .expect("it is installed");
-    std::fs::copy(real, machine.file("/run/systemctl")).expect("free disk space");
-    machine.typed(BOOT);
-    let inside = |lines: &str| {
+
+    boot(&machine);
+
+    let in_container = |lines: &str| {
         machine.typed(&format!(
             "nsenter --all --target $(pgrep -xo systemd) sh -eux << 'END'
             soon() {{ timeout 120 sh -c \"until $1; do sleep 0.5; done\"; }}
             {lines}\nEND"
         ))
     };
-    inside(&format!(
+    in_container(&format!(
         "soon 'journalctl -u cassmail | grep service.started'
         cassmail status | grep '^now.*0.0.0.0:80'
         journalctl -u cassmail -p warning | grep 0.0.0.0:80
@@ -67,7 +76,7 @@ fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
         curl --silent --include http://localhost/ | grep 308"
     ));
     assert_eq!(
-        inside("systemctl show --value -p NRestarts cassmail"),
+        in_container("systemctl show --value -p NRestarts cassmail"),
         "0\n"
     );
 }

@@ -1,4 +1,4 @@
-//! Administration in two data centers of a real Cassandra: on both sides of a cut, and at once.
+//! Administration in two data centers of a real Cassandra: concurrently, and during a cut.
 
 mod node;
 
@@ -14,7 +14,7 @@ use crate::skip::may_pause_a_center;
 struct Cut;
 
 impl Cut {
-    fn order(words: &[&str]) {
+    fn run_lab(words: &[&str]) {
         let mut lab = Command::new(settings::lab());
         lab.arg("cassandra")
             .args(words)
@@ -23,18 +23,18 @@ impl Cut {
     }
 
     fn begin() -> Self {
-        Self::order(&["cut", "dc2"]);
+        Self::run_lab(&["cut", "dc2"]);
         Self
     }
 }
 
 impl Drop for Cut {
     fn drop(&mut self) {
-        Self::order(&["heal"]);
+        Self::run_lab(&["heal"]);
     }
 }
 
-/// In commands, `#` stands for a domain. Each of these takes access away.
+/// Commands that take access away. `#` stands for the domain.
 const LOCK_OUTS: [&str; 7] = [
     "account disable ann@#",
     "account password bob@# --password-stdin",
@@ -45,7 +45,8 @@ const LOCK_OUTS: [&str; 7] = [
     "alias change team@# --remove spy@#",
 ];
 
-/// Each of these changes the same record as a lock-out, or as a user who chooses a new password.
+/// Commands that write the same record as a lock-out or a user's password change, and must not undo
+/// it. `#` stands for the domain.
 const HARMLESS_CHANGES: [&str; 8] = [
     "account quota set ann@# --messages 777",
     "account app-password add bob@# phone",
@@ -59,16 +60,20 @@ const HARMLESS_CHANGES: [&str; 8] = [
 
 fn set_up(node: &Node, domain: &str) {
     node.run_all(domain, &["domain add #", "domain add off.#"]);
+
     let names = [
         "ann@", "bob@", "cat@", "dan@", "eve@", "fay@", "spy@", "ann@off.",
     ];
     node.add_accounts(names.map(|name| format!("{name}{domain}")));
-    let others = [
-        "account forward cat@# spy@#",
-        "alias add team@# cat@# spy@#",
-        "admin add boss@# --password-stdin",
-    ];
-    node.run_all(domain, &others);
+
+    node.run_all(
+        domain,
+        &[
+            "account forward cat@# spy@#",
+            "alias add team@# cat@# spy@#",
+            "admin add boss@# --password-stdin",
+        ],
+    );
 }
 
 fn lock_out(node: &Node, domain: &str) {
@@ -78,6 +83,7 @@ fn lock_out(node: &Node, domain: &str) {
             "{warning}"
         );
     }
+
     let fields = format!("password={NEW_PASSWORD}&repeated={NEW_PASSWORD}");
     for name in ["eve", "fay"] {
         node.submit_as_user(&format!("{name}@{domain}"), "/password", &fields);
@@ -86,17 +92,19 @@ fn lock_out(node: &Node, domain: &str) {
 
 fn change_harmlessly(node: &Node, domain: &str) {
     node.run_all(domain, &HARMLESS_CHANGES);
+
     for name in ["thief1", "thief2"] {
         let fields = format!("name={name}&services=pop3");
         node.submit_as_user(&format!("eve@{domain}"), "/app-passwords", &fields);
     }
     assert!(
-        node.shown(domain, "account app-password list eve@#")
+        node.output_of(domain, "account app-password list eve@#")
             .contains("thief2")
     );
 }
 
-fn check_refusals(node: &Node, domain: &str, other: &str) {
+/// Checks that names cannot be created, renamed or removed during the cut.
+fn check_refusals(node: &Node, domain: &str, other_center: &str) {
     for (command, advice) in [
         ("account add new@# --password-stdin", ""),
         ("account rename spy@# new@#", ""),
@@ -105,43 +113,57 @@ fn check_refusals(node: &Node, domain: &str, other: &str) {
         ("domain remove # --with-accounts", "domain disable"),
         ("domain rename # new.#", ""),
     ] {
-        let ended = node.run(domain, command);
-        let is_named = ended.stderr.contains(&format!("{other} cannot be reached"));
+        let result = node.run(domain, command);
+
+        let names_center = result
+            .stderr
+            .contains(&format!("{other_center} cannot be reached"));
         assert!(
-            is_named && ended.stderr.contains(advice),
+            names_center && result.stderr.contains(advice),
             "{command}: {}",
-            ended.stderr
+            result.stderr
         );
-        assert!(!ended.status.success());
+        assert!(!result.status.success());
     }
 }
 
+/// Checks that the changes from both sides of the cut are in effect.
 fn check_healed(node: &Node, domain: &str) {
-    let at = |name: &str| format!("{name}{domain}");
+    check_logins(node, domain);
+    check_deliveries(node, domain);
+    check_settings(node, domain);
+}
+
+fn check_logins(node: &Node, domain: &str) {
     for name in ["ann@", "bob@", "eve@", "fay@", "ann@off."] {
-        assert!(
-            node.log_in(&at(name), OLD_PASSWORD).is_none(),
-            "{}",
-            at(name)
-        );
+        let address = format!("{name}{domain}");
+        assert!(node.log_in(&address, OLD_PASSWORD).is_none(), "{address}");
     }
+
     for name in ["bob@", "eve@", "fay@"] {
-        assert!(
-            node.log_in(&at(name), NEW_PASSWORD).is_some(),
-            "{}",
-            at(name)
-        );
+        let address = format!("{name}{domain}");
+        assert!(node.log_in(&address, NEW_PASSWORD).is_some(), "{address}");
     }
+}
+
+fn check_deliveries(node: &Node, domain: &str) {
     for (sender, name, code) in [
         ("far", "cat@", "250"),
         ("far", "team@", "250"),
         ("bad", "dan@", "550"),
     ] {
-        let reply = node.offer(&format!("x@{sender}.example"), &at(name));
-        assert!(reply.contains(code), "{}: {reply}", at(name));
+        let recipient = format!("{name}{domain}");
+        let reply = node.offer(&format!("x@{sender}.example"), &recipient);
+        assert!(reply.contains(code), "{recipient}: {reply}");
     }
-    let mut removed_target = node.log_in(&at("spy@"), OLD_PASSWORD).expect("a login");
+
+    let mut removed_target = node
+        .log_in(&format!("spy@{domain}"), OLD_PASSWORD)
+        .expect("a login");
     assert!(removed_target.sizes().expect("a listing").is_empty());
+}
+
+fn check_settings(node: &Node, domain: &str) {
     for (command, word, is_shown) in [
         ("account quota show ann@#", "777", true),
         ("account quota show cat@#", "777", true),
@@ -154,17 +176,18 @@ fn check_healed(node: &Node, domain: &str) {
         ("domain list", "new.", false),
         ("admin list", "boss@", false),
     ] {
-        let shown = node.shown(domain, command);
-        assert_eq!(shown.contains(word), is_shown, "{command}: {shown}");
+        let output = node.output_of(domain, command);
+        assert_eq!(output.contains(word), is_shown, "{command}: {output}");
     }
 }
 
-/// One test, since the cut concerns all that use the cluster.
+/// All cases are in one test, since a cut affects every test that uses the cluster.
 #[test]
 fn no_change_undoes_another_one_at_the_same_time_or_in_a_cut() {
     let Some([near, far]) = may_pause_a_center().then(Node::in_two_centers).flatten() else {
         return;
     };
+
     let domains = ["first.example", "last.example"];
     for domain in domains {
         set_up(&near, domain);
@@ -180,30 +203,36 @@ fn no_change_undoes_another_one_at_the_same_time_or_in_a_cut() {
     lock_out(&near, domains[1]);
     drop(cut);
 
-    // A node reads the domains again a minute after a change, which may arrive after its version.
+    // A change of a domain may arrive later than its version number. A node then sees the change
+    // only when it reads the domains again, a minute later.
     let wait = Wait::up_to(Duration::from_mins(5)).every(Duration::from_secs(2));
-    let is_open = |domain| {
+    let accepts_login = |domain| {
         far.log_in(&format!("ann@off.{domain}"), OLD_PASSWORD)
             .is_some()
     };
     wait.until("healing", || {
-        !(near.is_degraded() || far.is_degraded() || domains.into_iter().any(is_open))
+        !(near.is_degraded() || far.is_degraded() || domains.into_iter().any(accepts_login))
     });
+
     for domain in domains {
         check_healed(&near, domain);
         check_healed(&far, domain);
     }
 }
 
-/// 200 pairs of different changes of one record.
+/// Changes the state of a record on one node and its quota on the other, 200 times. Both changes
+/// must survive.
 fn change_at_the_same_time(nodes: [&Node; 2], domain: &str) {
     nodes[0].add_accounts([format!("both@{domain}")]);
-    let (account, own) = (
-        format!("/v1/accounts/both@{domain}"),
-        format!("/v1/domains/off.{domain}"),
-    );
+    // The path of each record, and the text by which the API shows that it is disabled.
+    let records = [
+        (format!("/v1/accounts/both@{domain}"), ":\"disabled\""),
+        (format!("/v1/domains/off.{domain}"), "\"is_disabled\":true"),
+    ];
+
     for pair in 0..200 {
-        let record = [&account, &own][pair % 2];
+        // Eight pairs cover all combinations of record, state and node.
+        let (record, disabled_marker) = &records[pair % 2];
         let state = ["disabled", "enabled"][pair / 2 % 2];
         let quota = format!("\"messages\":{}", 1000 + pair);
         let mut changes = [
@@ -211,6 +240,7 @@ fn change_at_the_same_time(nodes: [&Node; 2], domain: &str) {
             ("quota", quota.clone()),
         ];
         changes.rotate_left(pair / 4 % 2);
+
         std::thread::scope(|scope| {
             for (node, (path, field)) in nodes.into_iter().zip(changes) {
                 scope.spawn(move || {
@@ -218,11 +248,14 @@ fn change_at_the_same_time(nodes: [&Node; 2], domain: &str) {
                 });
             }
         });
+
         for node in nodes {
-            let shown = node.call(&format!("GET {record}"), "");
-            let is_right = shown.contains([":\"disabled\"", "\"is_disabled\":true"][pair % 2])
-                == (state == "disabled");
-            assert!(is_right && shown.contains(&quota), "pair {pair}: {shown}");
+            let response = node.call(&format!("GET {record}"), "");
+            let has_state = response.contains(disabled_marker) == (state == "disabled");
+            assert!(
+                has_state && response.contains(&quota),
+                "pair {pair}: {response}"
+            );
         }
     }
 }

@@ -5,7 +5,7 @@ use cassmail_testbed::{
     free_offset, http_request, serve_names,
 };
 
-/// Both need no escapes in a form.
+// These passwords need no percent-encoding in a form.
 pub(super) const OLD_PASSWORD: &str = "the-old-password";
 pub(super) const NEW_PASSWORD: &str = "the-new-password";
 
@@ -15,34 +15,40 @@ pub(super) struct Node {
     token: String,
 }
 
-/// The text between two marks.
+/// The text between the first `start` and the next `end`.
 fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
-    let found = text
+    let (inner, _) = text
         .split_once(start)
-        .and_then(|(_, rest)| rest.split_once(end));
-    found.unwrap_or_else(|| panic!("no {start} in {text}")).0
+        .and_then(|(_, rest)| rest.split_once(end))
+        .unwrap_or_else(|| panic!("no {start} in {text}"));
+    inner
 }
 
 impl Node {
+    /// Starts a node in each data center; `None` without a second data center.
     pub(super) fn in_two_centers() -> Option<[Self; 2]> {
-        let ports = [(); 2].map(|()| Port::Mx as u16 + free_offset());
-        let [near, far] = ports.map(|port| {
+        let near_port = Port::Mx as u16 + free_offset();
+        let far_port = Port::Mx as u16 + free_offset();
+        let settings = |port: u16| {
             format!(
                 "[web]\nlisten = [\"127.0.0.1:{port}\"]\n[inbound]\nmode = \"mark\"\n\
                  [dns]\nname_servers = [\"127.0.0.1:{}\"]\n",
                 serve_names(Vec::new())
             )
-        });
-        let near = Server::configured_with(&Configuration::DEFAULT, &near);
-        let far = near.beside(&Configuration::DEFAULT, &far)?;
+        };
+        let near_settings = settings(near_port);
+        let far_settings = settings(far_port);
+
+        let near = Server::configured_with(&Configuration::DEFAULT, &near_settings);
+        let far = near.beside(&Configuration::DEFAULT, &far_settings)?;
+
         let token = near.answer(&["token", "add", "test"], "");
-        Some(
-            [(near, ports[0]), (far, ports[1])].map(|(server, web_port)| Self {
-                server,
-                web_port,
-                token: token.trim().to_owned(),
-            }),
-        )
+        let node = |server, web_port| Self {
+            server,
+            web_port,
+            token: token.trim().to_owned(),
+        };
+        Some([node(near, near_port), node(far, far_port)])
     }
 
     /// Runs a command in which `#` stands for the domain. Its input is the new password.
@@ -52,18 +58,17 @@ impl Node {
         self.server.command(&words, &format!("{NEW_PASSWORD}\n"))
     }
 
-    /// Runs commands that have to succeed; returns their remarks.
+    /// Runs commands that have to succeed; returns the standard error of each.
     pub(super) fn run_all(&self, domain: &str, commands: &[&str]) -> Vec<String> {
-        let ended = commands.iter().map(|command| self.run(domain, command));
-        ended
-            .map(ProgramResult::assert_success)
-            .map(|it| it.stderr)
+        commands
+            .iter()
+            .map(|command| self.run(domain, command).assert_success().stderr)
             .collect()
     }
 
-    pub(super) fn shown(&self, domain: &str, command: &str) -> String {
-        let ended = self.run(domain, command).assert_success();
-        ended.text()
+    /// Runs a command that has to succeed; returns its standard output.
+    pub(super) fn output_of(&self, domain: &str, command: &str) -> String {
+        self.run(domain, command).assert_success().text()
     }
 
     pub(super) fn add_accounts<const N: usize>(&self, addresses: [String; N]) {
@@ -75,31 +80,33 @@ impl Node {
     /// Makes a call of the API that has to succeed.
     pub(super) fn call(&self, request: &str, body: &str) -> String {
         let wire = Wire::connect(self.server.port(Port::ApiInClear)).expect("a connection");
-        let answer = ask_with(wire, request, &self.token, "", body);
-        assert!(answer.starts_with("HTTP/1.1 20"), "{request}: {answer}");
-        answer
+        let response = ask_with(wire, request, &self.token, "", body);
+        assert!(response.starts_with("HTTP/1.1 20"), "{request}: {response}");
+        response
     }
 
     pub(super) fn is_degraded(&self) -> bool {
         self.call("GET /v1/store", "").contains("degraded")
     }
 
-    /// None if the login is refused.
+    /// Logs in with POP3; `None` if the login is refused.
     pub(super) fn log_in(&self, address: &str, password: &str) -> Option<Maildrop> {
         let wire = Wire::connect(self.server.port(Port::Pop3)).expect("a connection");
-        let login = Maildrop::over(wire, address, password);
-        login
+        Maildrop::over(wire, address, password)
             .inspect_err(|error| assert!(error.to_string().contains("[AUTH]"), "{error}"))
             .ok()
     }
 
     /// Sends a message; returns the last reply.
     pub(super) fn offer(&self, sender: &str, recipient: &str) -> String {
-        // No rule applies to mail from the loopback.
-        let (client, port) = ([192, 0, 2, 1].into(), self.server.port(Port::Proxied));
+        // No rule applies to mail from the loopback, so the PROXY header names another client.
+        let client = [192, 0, 2, 1].into();
+        let port = self.server.port(Port::Proxied);
         let mut conversation = Conversation::open_as_proxy_of(client, port).expect("a greeting");
-        let reply = conversation.hand_over(sender, recipient, b"Subject: hello\r\n\r\nhello\r\n");
-        reply.unwrap_or_else(|refusal| refusal.to_string())
+
+        conversation
+            .hand_over(sender, recipient, b"Subject: hello\r\n\r\nhello\r\n")
+            .unwrap_or_else(|refusal| refusal.to_string())
     }
 
     /// Logs in to the users' page with the old password, and sends a form.
@@ -110,20 +117,22 @@ impl Node {
             &format!("name={address}&password={OLD_PASSWORD}"),
         );
         let cookie = between(&login, "set-cookie: ", ';');
+
         let page = self.browse(&format!("GET {path}"), cookie, "");
         let token = between(&page, "name=\"form_token\" value=\"", '"');
+
         let form = format!("form_token={token}&current_password={OLD_PASSWORD}&{fields}");
-        let answer = self.browse(&format!("POST {path}"), cookie, &form);
-        assert!(
-            ["200", "303"].contains(&between(&answer, " ", ' ')),
-            "{answer}"
-        );
+        let response = self.browse(&format!("POST {path}"), cookie, &form);
+        let status = between(&response, " ", ' ');
+        assert!(["200", "303"].contains(&status), "{response}");
     }
 
     fn browse(&self, request: &str, cookie: &str, form: &str) -> String {
-        let wire = Wire::connect(self.web_port).and_then(Wire::into_tls);
+        let wire = Wire::connect(self.web_port)
+            .and_then(Wire::into_tls)
+            .expect("TLS");
         let form_type = "Content-Type: application/x-www-form-urlencoded";
         let header = format!("Host: here.example\r\nCookie: {cookie}\r\n{form_type}\r\n");
-        http_request(wire.expect("TLS"), request, &header, form).expect("a response")
+        http_request(wire, request, &header, form).expect("a response")
     }
 }

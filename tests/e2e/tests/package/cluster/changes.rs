@@ -1,4 +1,4 @@
-//! Passwords and certificates change, repairs fall due, and a data center is given up.
+//! Passwords and certificates change, repairs fall due, and a data center is removed.
 
 use super::site::{CHANGING_RING, OPERATION_PAGE, SETUP_PAGE, Site};
 
@@ -7,6 +7,7 @@ fn new_passwords_and_certificates_are_used_without_a_restart() {
     let Some(site) = Site::start("1x1 --tls") else {
         return;
     };
+
     let folder = std::path::absolute("../../target/cassandra/net-237/encryption").unwrap();
     let folder = folder.display();
     let install = |from: &str, to: &str| {
@@ -14,13 +15,15 @@ fn new_passwords_and_certificates_are_used_without_a_restart() {
             "install -D -m 640 -g cassmail {folder}/{from} /etc/cassmail/cassandra-{to}.pem"
         ));
     };
-    let install_own = || {
+    let install_certificates = || {
+        install("authority.pem", "ca");
         install("client.pem", "certificate");
         install("client.key", "key");
     };
-    install("authority.pem", "ca");
-    install_own();
+    install_certificates();
     site.follow(SETUP_PAGE, "The first server");
+
+    // Cassandra restarts with a new password and a new CA.
     site.typed(&format!(
         "lab cql 1 \"ALTER ROLE cassmail WITH PASSWORD = 'NEW'\"
         nodetool drain; lab stop; rm -r {folder}; lab start 1x1 --tls"
@@ -29,9 +32,10 @@ fn new_passwords_and_certificates_are_used_without_a_restart() {
         "cassmail status",
         "the certificate of Cassandra is not valid",
     );
-    install("authority.pem", "ca");
-    install_own();
+
+    install_certificates();
     site.wait_for("cassmail status", "Cassandra refuses the login");
+
     site.follow(OPERATION_PAGE, "Change passwords and certificates");
     site.wait_until_mail_flows();
 }
@@ -41,19 +45,33 @@ fn the_timers_repair_the_whole_ring_and_a_data_center_can_be_removed() {
     let Some(site) = Site::start(&format!("2x1 {CHANGING_RING}")) else {
         return;
     };
+
     site.follow(SETUP_PAGE, "The first server");
     site.wait_until_mail_flows();
-    let set_apart = "nodetool tablestats cassmail | grep -c 'Bytes repaired: .*[1-9]' || true";
+
+    // An incremental repair marks a table's data as repaired; the timers have to undo that.
+    let count_repaired_tables =
+        "nodetool tablestats cassmail | grep -c 'Bytes repaired: .*[1-9]' || true";
     site.typed("nodetool repair cassmail mbox_dir");
-    site.wait_for(set_apart, "1");
-    for (node, repaired) in [(1, "% of the ring repaired"), (2, "whole ring repaired")] {
-        site.elapse("cassmail-repair", node);
-        site.wait_for("cassmail store check --connect | grep ' item '", repaired);
+    site.wait_for(count_repaired_tables, "1");
+    for (node, progress) in [(1, "% of the ring repaired"), (2, "whole ring repaired")] {
+        site.run_timer("cassmail-repair", node);
+        site.wait_for("cassmail store check --connect | grep ' item '", progress);
     }
-    assert_eq!(site.typed(set_apart), "0\n");
+    assert_eq!(site.typed(count_repaired_tables), "0\n");
+
+    remove_second_data_center(&site);
+    site.wait_for("cassmail cluster", "on the disks of a quorum of replicas.");
+    site.wait_until_mail_flows();
+    assert_eq!(site.typed("mail-users show ann").lines().count(), 2);
+}
+
+/// Runs the statements and commands of the manual, with one replica instead of three.
+fn remove_second_data_center(site: &Site) {
     let page = std::fs::read_to_string(format!("../../docs/{OPERATION_PAGE}")).unwrap();
     let (_, rest) = page.split_once("### Remove a data center\n").unwrap();
     let section = rest.lines().take_while(|line| !line.starts_with('#'));
+
     for line in section.filter_map(|line| line.strip_prefix("       ")) {
         if line.starts_with("ALTER") {
             site.typed(&format!("lab cql 1 \"{}\"", line.replace(": 3", ": 1")));
@@ -61,7 +79,4 @@ fn the_timers_repair_the_whole_ring_and_a_data_center_can_be_removed() {
             site.typed(&format!("{line}; lab kill 2"));
         }
     }
-    site.wait_for("cassmail cluster", "on the disks of a quorum of replicas.");
-    site.wait_until_mail_flows();
-    assert_eq!(site.typed("mail-users show ann").lines().count(), 2);
 }

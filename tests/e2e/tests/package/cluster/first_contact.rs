@@ -1,4 +1,4 @@
-//! A newcomer meets a cluster.
+//! The first steps on a cluster: trying cassmail, `setup`, and adding a second server.
 
 use cassmail_testbed::{ManualStep, manual_section};
 
@@ -10,6 +10,7 @@ fn a_stock_node_carries_a_first_mail_after_one_command() {
     let Some(site) = Site::start("1x1 --stock") else {
         return;
     };
+
     let [ManualStep::Run { command, .. }] = &manual_section(SETUP_PAGE, "Try it")[..] else {
         panic!("more than one command");
     };
@@ -18,11 +19,12 @@ fn a_stock_node_carries_a_first_mail_after_one_command() {
         "TMPDIR=/run setsid {command} > /run/dev 2>&1 < /dev/null & sleep 1"
     ));
     let introduction = site.wait_for("cat /run/dev", "a 250 means less");
-    let pasted: Vec<_> = introduction
+
+    let curl_commands: Vec<_> = introduction
         .lines()
-        .filter(|it| it.contains("curl "))
+        .filter(|line| line.contains("curl "))
         .collect();
-    assert!(site.typed(&pasted.join("\n")).contains("It works."));
+    assert!(site.typed(&curl_commands.join("\n")).contains("It works."));
 }
 
 #[test]
@@ -30,15 +32,20 @@ fn setup_names_all_problems_and_a_second_server_joins() {
     let Some(site) = Site::start("1x1 --sync periodic") else {
         return;
     };
-    let refused = |words: [&str; 2]| {
+
+    let assert_setup_refuses = |problems: [&str; 2]| {
         let files = site.typed("ls /etc/cassmail");
-        let ended = site.run(&format!("{SETUP} --cassandra {HOST}"));
+        let result = site.run(&format!("{SETUP} --cassandra {HOST}"));
         assert!(
-            words.iter().all(|it| ended.stderr.contains(it)),
-            "{ended:?}"
+            problems
+                .iter()
+                .all(|problem| result.stderr.contains(problem)),
+            "{result:?}"
         );
         assert_eq!(site.typed("ls /etc/cassmail"), files);
     };
+
+    // The first server meets an unsafe commit log and a missing permission.
     site.typed(
         "mkdir -p /etc/cassmail; echo cassmail > /etc/cassmail/cassandra-password
         lab cql 1 'REVOKE CREATE ON ALL KEYSPACES FROM cassmail'
@@ -46,7 +53,8 @@ fn setup_names_all_problems_and_a_second_server_joins() {
         nodetool invalidatepermissionscache",
     );
     let grant = "GRANT CREATE ON ALL KEYSPACES TO cassmail";
-    refused(["commitlog_sync: batch", grant]);
+    assert_setup_refuses(["commitlog_sync: batch", grant]);
+
     site.typed(&format!(
         "lab cql 1 '{grant}'; lab stop; lab start 1x1; {SETUP} --cassandra {HOST}"
     ));
@@ -56,12 +64,14 @@ fn setup_names_all_problems_and_a_second_server_joins() {
          $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/cassmail-scrub.service)",
     );
 
+    // The same machine plays the second server, at first without the cluster's secrets.
     site.typed(
         "systemctl stop cassmail; rm -r /var/lib/cassmail
         cp -r /etc/cassmail /run/first; cd /etc/cassmail; rm *.toml *.pem *-secret
         echo of-another-cluster > salt-secret",
     );
-    refused(["store-secret: missing", "salt-secret: differs"]);
+    assert_setup_refuses(["store-secret: missing", "salt-secret: differs"]);
+
     site.typed("cp /run/first/*-secret /etc/cassmail");
     site.follow(SETUP_PAGE, "Further servers");
     assert_eq!(site.typed("mail-users show ann").lines().count(), 1);

@@ -1,4 +1,4 @@
-//! What happens to a cluster in some years, typed from the manual on real Cassandra.
+//! Setup and operation of a cluster, with the commands of the manual on real Cassandra.
 
 mod changes;
 mod first_contact;

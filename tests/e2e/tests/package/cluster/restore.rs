@@ -1,11 +1,11 @@
-//! Snapshots, and what comes back from them.
+//! Restores a whole cluster, or one mailbox, from snapshots.
 
 use super::site::{OPERATION_PAGE, SETUP_PAGE, Site};
 
-const ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail-users show bob";
+const LIST_ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail-users show bob";
 
 /// A cluster with small, large, shared and removed mail, and its backup.
-fn backed_up(nodes: u32) -> Option<Site> {
+fn site_with_backup(nodes: u32) -> Option<Site> {
     let site = Site::start(&format!("1x{nodes}"))?;
     site.follow(SETUP_PAGE, "The first server");
     site.add_bob_and_waiting_mail();
@@ -17,6 +17,7 @@ fn backed_up(nodes: u32) -> Option<Site> {
         mail-users remove ann 1
         echo 'four red buses' | cassmail account password bob@clinic.example --password-stdin",
     );
+
     for node in (1..=nodes).rev() {
         site.go_to(node);
         site.follow(OPERATION_PAGE, "Back up");
@@ -27,37 +28,49 @@ fn backed_up(nodes: u32) -> Option<Site> {
 
 #[test]
 fn after_the_loss_of_all_nodes_new_ones_have_the_snapshot_and_hold_its_queue() {
-    let Some(site) = backed_up(3) else { return };
-    let before = site.typed(ALL_MAIL);
-    assert_eq!(before.lines().count(), 29);
+    let Some(site) = site_with_backup(3) else {
+        return;
+    };
+    let original_mail = site.typed(LIST_ALL_MAIL);
+    assert_eq!(original_mail.lines().count(), 29);
+
     site.typed("lab wipe; kill -9 $(cat /run/cassmail.pid); rm /run/cassmail.pid; lab start 1x4");
     site.start_smarthost();
     site.follow(OPERATION_PAGE, "Restore a whole cluster");
-    assert_eq!(site.typed(ALL_MAIL), before);
+    assert_eq!(site.typed(LIST_ALL_MAIL), original_mail);
+
+    // The restored queue sends nothing until it is released.
     site.wait_for("cassmail queue list", "carl@far.example");
     site.typed("cassmail queue retry --all --yes; sleep 20");
     assert_eq!(site.typed("cat /run/smarthost"), "");
+
     site.follow(OPERATION_PAGE, "Release the queue");
     site.wait_for_waiting_mail();
 }
 
 #[test]
 fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
-    let Some(site) = backed_up(1) else { return };
-    let texts = "mail-users show ann | cut -d ' ' -f 1,3 | sort";
-    let before = site.typed(texts);
+    let Some(site) = site_with_backup(1) else {
+        return;
+    };
+    let list_checksums = "mail-users show ann | cut -d ' ' -f 1,3 | sort";
+    let original_mail = site.typed(list_checksums);
     site.typed("mail-users remove ann 12");
-    let obvious = site.run("cassmail-cassandra restore /var/backups/mail");
+
+    let refusal = site.run("cassmail-cassandra restore /var/backups/mail");
     assert!(
-        obvious.stderr.contains("restore into a new one"),
-        "{obvious:?}"
+        refusal.stderr.contains("restore into a new one"),
+        "{refusal:?}"
     );
+
     site.typed("cassmail-cassandra snapshot /var/backups/mail/tuesday/node1");
-    let mixed = site.run("cassmail-cassandra restore /var/backups/mail");
-    assert!(mixed.stderr.contains("several times"), "{mixed:?}");
-    let partial =
+    let refusal = site.run("cassmail-cassandra restore /var/backups/mail");
+    assert!(refusal.stderr.contains("several times"), "{refusal:?}");
+
+    let refusal =
         site.run("cd /var/backups/mail/tuesday; rm */*/blob/*; cassmail-cassandra restore .");
-    assert!(partial.stderr.contains("are missing"), "{partial:?}");
+    assert!(refusal.stderr.contains("are missing"), "{refusal:?}");
+
     site.follow("manual/restore-mailbox.md", "On Cassandra");
-    assert_eq!(site.typed(texts), before);
+    assert_eq!(site.typed(list_checksums), original_mail);
 }

@@ -14,7 +14,7 @@ pub(super) const OPERATION_PAGE: &str = "manual/cassandra-operation.md";
 /// The first node of the cluster.
 pub(super) const HOST: &str = "127.0.237.1";
 
-/// Lets nodes leave the ring.
+/// The option of `lab` that lets nodes leave the ring.
 pub(super) const CHANGING_RING: &str = "--jvm -Dcassandra.ring_delay_ms=10000";
 
 /// The answers to `setup`, after the password of the role.
@@ -27,7 +27,7 @@ const ANSWERS: [&str; 6] = [
     "three blue trams",
 ];
 
-/// One cluster takes all processors of a small machine.
+/// Lets one test run at a time, since a cluster takes all processors of a small machine.
 static TURN: Mutex<()> = Mutex::new(());
 
 pub(super) struct Site {
@@ -50,13 +50,14 @@ impl Drop for Site {
 }
 
 impl Site {
-    /// `cluster` are the words for `cargo lab cassandra start`.
+    /// Installs the package, and passes `cluster` as arguments to `cargo lab cassandra start`.
     pub(super) fn start(cluster: &str) -> Option<Self> {
         let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
         let site = Self {
             machine: DebianMachine::new()?,
             _turn: turn,
         };
+
         site.install();
         std::fs::write(site.file("/run/users.py"), include_str!("users.py")).unwrap();
         let lab = settings::lab().canonicalize().expect("the program lab");
@@ -65,6 +66,7 @@ impl Site {
             "lab='{} cassandra --net 237'\n{tools}",
             lab.display()
         ));
+
         site.typed(&format!("lab wipe; lab start {cluster}"));
         site.follow(SETUP_PAGE, "Timers");
         Some(site)
@@ -77,27 +79,30 @@ impl Site {
             match step {
                 ManualStep::Write { file, text } => self.append(&file, &for_this_site(&text)),
                 ManualStep::Run { command, output } => {
-                    let printed = self.enter(&for_this_site(&command));
-                    let is_printed = |line| printed.lines().any(|it| is_alike(line, it));
-                    assert!(output.lines().all(is_printed), "{command}\n{printed}");
+                    let stdout = self.enter(&for_this_site(&command));
+                    let is_printed = |expected| stdout.lines().any(|line| is_alike(expected, line));
+                    assert!(output.lines().all(is_printed), "{command}\n{stdout}");
                 }
             }
         }
     }
 
+    /// Runs a command and returns its output. Answers the questions of `setup`, and waits for a
+    /// server that the command starts.
     #[track_caller]
     fn enter(&self, command: &str) -> String {
         if command.ends_with(&format!("setup --cassandra {HOST}")) {
             let answers = [&["cassmail"][..], &ANSWERS].concat();
             // Without sudo, which would put a terminal of its own in between.
-            let ended = self.run_in_terminal("/", command.trim_start_matches("sudo "), &answers);
-            return String::from_utf8(ended.assert_success().stdout).expect("text");
+            let result = self.run_in_terminal("/", command.trim_start_matches("sudo "), &answers);
+            return String::from_utf8(result.assert_success().stdout).expect("text");
         }
-        let printed = self.typed(&format!("cd /usr/share/cassmail/cassandra\n{command}"));
+
+        let output = self.typed(&format!("cd /usr/share/cassmail/cassandra\n{command}"));
         if command.ends_with("start cassmail") {
             self.wait_for("ss --listening --tcp --numeric", ":995 ");
         }
-        printed
+        output
     }
 
     pub(super) fn append(&self, file: &str, text: &str) {
@@ -110,13 +115,13 @@ impl Site {
         self.enter("systemctl restart cassmail");
     }
 
-    /// From now on, the commands of Cassandra are typed on this node.
+    /// From now on, `nodetool` and `hostname` act as on this Cassandra node.
     pub(super) fn go_to(&self, node: u32) {
         self.typed(&format!("echo {node} > /run/node"));
     }
 
     /// Runs the command of a timer on a node, and returns what it prints.
-    pub(super) fn elapse(&self, timer: &str, node: u32) -> String {
+    pub(super) fn run_timer(&self, timer: &str, node: u32) -> String {
         self.go_to(node);
         self.typed(&format!(
             "export STATE_DIRECTORY=/run/state-{node}
@@ -124,18 +129,19 @@ impl Site {
         ))
     }
 
-    /// Repeats lines until they print these words; returns all that they have printed then.
+    /// Repeats shell commands until their output contains these words, and returns that output.
     #[track_caller]
     pub(super) fn wait_for(&self, lines: &str, words: &str) -> String {
         let wait = Wait::up_to(Duration::from_mins(5)).every(Duration::from_secs(2));
-        let mut printed = String::new();
+        let mut output = String::new();
         let is_found = wait.is_met(|| {
-            printed = self.run(&format!("exec 2>&1\n{lines}")).text();
-            printed.contains(words)
+            output = self.run(&format!("exec 2>&1\n{lines}")).text();
+            output.contains(words)
         });
+
         let log = || self.typed("tail /run/cassmail.log || true");
-        assert!(is_found, "{lines}\nlacks {words}:\n{printed}\n{}", log());
-        printed
+        assert!(is_found, "{lines}\nlacks {words}:\n{output}\n{}", log());
+        output
     }
 
     #[track_caller]
@@ -163,8 +169,8 @@ impl Site {
     /// Waits until the message of [`Self::add_bob_and_waiting_mail`] has arrived, once.
     pub(super) fn wait_for_waiting_mail(&self) {
         let lines = "cassmail queue retry --all --yes || true; cat /run/smarthost";
-        let received = self.wait_for(lines, "\n.\n");
-        assert_eq!(received.matches("RCPT TO:<carl@far.example>").count(), 1);
+        let transcript = self.wait_for(lines, "\n.\n");
+        assert_eq!(transcript.matches("RCPT TO:<carl@far.example>").count(), 1);
     }
 }
 

@@ -9,10 +9,12 @@ fn a_full_cluster_accepts_mail_again_after_removals_and_the_timer() {
     let Some(site) = Site::start("1x3 --yaml 'data_disk_usage_max_disk_size: 100MiB'") else {
         return;
     };
+
     site.follow(SETUP_PAGE, "The first server");
     for node in 1..=3 {
-        assert!(site.elapse("cassmail-reclaim", node).contains("is free"));
+        assert!(site.run_timer("cassmail-reclaim", node).contains("is free"));
     }
+
     site.wait_for(SEND_MORE, "452");
     site.typed("for node in 1 2 3; do lab nodetool $node flush; done");
     let status = site.wait_for(
@@ -27,9 +29,10 @@ fn a_full_cluster_accepts_mail_again_after_removals_and_the_timer() {
         assert!(status.contains(words), "{status}");
     }
     site.wait_for("nodetool gossipinfo | grep -c STUFFED", "3");
+
     site.typed("mail-users remove ann 1000");
     for node in 1..=3 {
-        assert!(site.elapse("cassmail-reclaim", node).contains("is free"));
+        assert!(site.run_timer("cassmail-reclaim", node).contains("is free"));
     }
     site.wait_until_mail_flows();
     site.follow(OPERATION_PAGE, "A disk is full");
@@ -40,15 +43,21 @@ fn mail_flows_again_after_a_full_node_was_taken_out() {
     let Some(site) = Site::start(&format!("1x4 {CHANGING_RING}")) else {
         return;
     };
+
     site.follow(SETUP_PAGE, "The first server");
     site.go_to(4);
     site.typed(SEND_MORE);
     site.typed("nodetool setguardrailsconfig data_disk_usage_max_disk_size 10MiB");
     site.wait_for(SEND_MORE, "452");
     site.wait_for("cassmail status", "full on the Cassandra node 127.0.237.4.");
-    let before = site.typed("mail-users show ann");
+
+    let original_mail = site.typed("mail-users show ann");
     site.follow(OPERATION_PAGE, "Remove a Cassandra node");
     site.typed("lab kill 4");
+
     site.wait_until_mail_flows();
-    assert!(site.typed("mail-users show ann").starts_with(&before));
+    assert!(
+        site.typed("mail-users show ann")
+            .starts_with(&original_mail)
+    );
 }

@@ -14,32 +14,39 @@ fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrive
     let Some(site) = Site::with("samba") else {
         return;
     };
+
     let samba = site.samba();
     let table = table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN);
     let first = site.cassmail(samba.address, &table);
     import(&first);
-    let phone = app_password(&first, BOB);
-    let second = first.next_to(&CONFIGURATION, &site.settings(samba.address, &table));
-    let second = second.expect("CASSMAIL_STORE=cassandra");
+    let phone_password = app_password(&first, BOB);
+    let second = first
+        .next_to(&CONFIGURATION, &site.settings(samba.address, &table))
+        .expect("CASSMAIL_STORE=cassandra");
+
     let logins = [
         (&first, PASSWORD),
-        (&first, &*phone),
+        (&first, &*phone_password),
         (&second, PASSWORD),
-        (&second, &*phone),
+        (&second, &*phone_password),
     ];
     for (node, password) in logins {
         assert_login(node, BOB, password, ACCEPTED);
     }
 
     samba.user(&["disable", "bob"]);
+
     thread::scope(|scope| {
+        // The scope ends after five minutes, including the time that the logins take.
         scope.spawn(|| thread::sleep(Duration::from_mins(5)));
-        // Logins in between must not extend the time.
+
+        // Logins in between must not extend the lifetime of a cached login.
         thread::sleep(Duration::from_mins(3));
         for (node, password) in logins {
             log_in(node, BOB, password);
         }
     });
+
     for (node, password) in logins {
         assert_login(node, BOB, password, REFUSED);
     }
@@ -49,12 +56,12 @@ fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrive
         deliver(node, BOB);
     }
 
-    let local = "for the successor";
+    let local_password = "for the successor";
     first.administer(
         &["account", "password", BOB, "--local", "--password-stdin"],
-        local,
+        local_password,
     );
-    let open = || Maildrop::over(Wire::connect(first.port(Port::Pop3))?, BOB, local);
+    let open = || Maildrop::over(Wire::connect(first.port(Port::Pop3))?, BOB, local_password);
     let messages = STARTUP.until_ok(open).unwrap().retrieve_all().unwrap();
     assert_eq!(messages.len(), 2);
 }

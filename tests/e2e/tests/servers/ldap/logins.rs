@@ -13,7 +13,7 @@ pub(super) const ACCEPTED: Replies = ["+OK", "235 "];
 pub(super) const REFUSED: Replies = ["-ERR [AUTH]", "535 "];
 pub(super) const DEFERRED: Replies = ["-ERR [SYS/TEMP]", "454 "];
 
-/// Logs in with both protocols, and returns their replies.
+/// Logs in with both protocols, checks how their replies begin, and returns the replies.
 #[track_caller]
 pub(super) fn assert_login(
     server: &Server,
@@ -40,21 +40,25 @@ pub(super) fn log_in(server: &Server, user: &str, password: &str) -> [String; 2]
             .unwrap()
             .into_tls()
             .unwrap();
+
         // A client must not talk before the greeting.
         wire.read_exact(&mut [0]).unwrap();
         let commands = format!("{hello}\r\nAUTH PLAIN {login}\r\nQUIT\r\n");
         wire.write_all(commands.as_bytes()).unwrap();
+
         let mut replies = String::new();
         wire.read_to_string(&mut replies).unwrap();
         assert!(!replies.contains("SCRAM"), "{replies}");
+
+        // The last line is the reply to QUIT.
         replies.lines().nth_back(1).unwrap().to_owned()
     })
 }
 
 /// Creates an app password for both protocols.
 pub(super) fn app_password(server: &Server, user: &str) -> String {
-    let printed = server.answer(&["account", "app-password", "add", user, "phone"], "");
-    printed.trim().to_owned()
+    let output = server.answer(&["account", "app-password", "add", user, "phone"], "");
+    output.trim().to_owned()
 }
 
 #[track_caller]

@@ -16,15 +16,17 @@ fn the_manual_leads_to_accounts_with_which_msmtp_sends_and_mpop_fetches() {
     let Some(site) = Site::with("samba") else {
         return;
     };
+
     let samba = site.samba();
     let steps = manual_steps("manual/ldap.md");
     let [ManualStep::Write { text, .. }, commands @ ..] = &steps[..] else {
         panic!("the page begins with the settings: {steps:?}");
     };
     let server = site.cassmail(samba.address, text);
-    let local = "a local password";
-    server.administer(&["account", "add", ANN, "--password-stdin"], local);
-    assert_login(&server, ANN, local, ACCEPTED);
+    let local_password = "a local password";
+    server.administer(&["account", "add", ANN, "--password-stdin"], local_password);
+    assert_login(&server, ANN, local_password, ACCEPTED);
+
     assert_eq!(commands.len(), 3);
     for step in commands {
         let ManualStep::Run { command, output } = step else {
@@ -33,19 +35,21 @@ fn the_manual_leads_to_accounts_with_which_msmtp_sends_and_mpop_fetches() {
         let line = command.strip_prefix("sudo cassmail ").unwrap();
         assert_eq!(typed(&server, line), (true, format!("{output}\n")));
     }
-    assert_login(&server, ANN, local, REFUSED);
+    assert_login(&server, ANN, local_password, REFUSED);
 
     let mut msmtp = client("msmtp", &server, Port::Submission, BOB);
-    let (message, limit) = (format!("From: {BOB}\n\nLunch?\n"), Duration::from_mins(2));
+    let message = format!("From: {BOB}\n\nLunch?\n");
+    let limit = Duration::from_mins(2);
     run(msmtp.args(["--from", BOB, ANN]), message.as_bytes(), limit).assert_success();
+
     let mut mpop = client("mpop", &server, Port::Pop3, ANN);
-    let fetched = run(mpop.arg("--delivery=mda,cat"), b"", limit).assert_success();
-    assert!(fetched.text().contains("Lunch?"), "{fetched:?}");
+    let result = run(mpop.arg("--delivery=mda,cat"), b"", limit).assert_success();
+    assert!(result.text().contains("Lunch?"), "{result:?}");
 
     samba.user(&["rename", "ann", "--mail-address", "anna@clinic.example"]);
-    let (is_success, printed) = typed(&server, "ldap import clinic.example");
+    let (is_success, output) = typed(&server, "ldap import clinic.example");
     let advice = format!("its user has the account {ANN}");
-    assert!(!is_success && printed.contains(&advice), "{printed}");
+    assert!(!is_success && output.contains(&advice), "{output}");
 }
 
 /// A command for msmtp or mpop, which chooses the mechanism itself.
@@ -69,6 +73,7 @@ fn changes_of_users_reach_logins_and_only_the_log_has_the_reason_of_a_refusal() 
     let Some(site) = Site::with("samba") else {
         return;
     };
+
     let samba = site.samba();
     // Samba refuses passwords in clear, so this needs StartTLS.
     let server = site.cassmail(
@@ -77,28 +82,31 @@ fn changes_of_users_reach_logins_and_only_the_log_has_the_reason_of_a_refusal() 
     );
     import(&server);
     let refusal = |user: &str, password: &str, reason: &str| {
-        let before = server.log().len();
+        let log_offset = server.log().len();
         let replies = assert_login(&server, user, password, REFUSED);
-        server.logged(reason, before);
+        server.logged(reason, log_offset);
         replies
     };
 
-    let new = "Four-red-buses";
-    samba.user(&["setpassword", "ann", "--newpassword", new]);
+    let new_password = "Four-red-buses";
+    samba.user(&["setpassword", "ann", "--newpassword", new_password]);
     // The manual warns that the former password still works.
     assert_login(&server, ANN, PASSWORD, ACCEPTED);
-    assert_login(&server, ANN, new, ACCEPTED);
-    let wrong = refusal(BOB, new, "wrong password");
+    assert_login(&server, ANN, new_password, ACCEPTED);
+    let wrong_password_replies = refusal(BOB, new_password, "wrong password");
 
-    let first = "Five-old-ships";
+    let initial_password = "Five-old-ships";
     samba.user(&[
         "setpassword",
         "ann",
         "--newpassword",
-        first,
+        initial_password,
         "--must-change-at-next-login",
     ]);
-    assert_eq!(refusal(ANN, first, "must be changed in LDAP"), wrong);
+    assert_eq!(
+        refusal(ANN, initial_password, "must be changed in LDAP"),
+        wrong_password_replies
+    );
 
     for (user, change, reason) in [
         (BOB, &["disable", "bob"][..], "disabled in LDAP"),
@@ -108,14 +116,15 @@ fn changes_of_users_reach_logins_and_only_the_log_has_the_reason_of_a_refusal() 
             "expired in LDAP",
         ),
     ] {
-        let phone = app_password(&server, user);
-        for password in [PASSWORD, &phone] {
+        let phone_password = app_password(&server, user);
+        for password in [PASSWORD, &phone_password] {
             assert_login(&server, user, password, ACCEPTED);
         }
+
         samba.user(change);
         server.administer(&["session", "end", user], "");
-        for password in [PASSWORD, &phone] {
-            assert_eq!(refusal(user, password, reason), wrong);
+        for password in [PASSWORD, &phone_password] {
+            assert_eq!(refusal(user, password, reason), wrong_password_replies);
         }
         assert!(import(&server).contains(&format!("no longer in LDAP: {user}")));
     }
@@ -124,7 +133,11 @@ fn changes_of_users_reach_logins_and_only_the_log_has_the_reason_of_a_refusal() 
     let robert = "robert@clinic.example";
     let warning = "warning: logins need the new address in LDAP";
     assert_prints(&server, &format!("account rename {BOB} {robert}"), warning);
-    assert_eq!(refusal(BOB, PASSWORD, "not found in LDAP"), wrong);
+    assert_eq!(
+        refusal(BOB, PASSWORD, "not found in LDAP"),
+        wrong_password_replies
+    );
+
     samba.user(&["rename", "bob", "--mail-address", "Robert@Clinic.example"]);
     server.administer(&["ban", "lift", robert], "");
     for name in [BOB, robert] {
@@ -137,6 +150,7 @@ fn the_password_of_the_service_changes_in_either_order_without_a_lockout() {
     let Some(site) = Site::with("samba") else {
         return;
     };
+
     let samba = site.samba();
     samba.set_lockout_threshold(3);
     let server = site.cassmail(
@@ -144,21 +158,23 @@ fn the_password_of_the_service_changes_in_either_order_without_a_lockout() {
         &table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN),
     );
     import(&server);
-    let change = |new| samba.user(&["setpassword", "cassmail", "--newpassword", new]);
+    let change_in_directory =
+        |new_password| samba.user(&["setpassword", "cassmail", "--newpassword", new_password]);
 
+    // The password changes first in the file, then in the directory.
     site.write("ldap-password", "Six-tall-trees");
     thread::scope(|scope| {
         for user in [ANN, BOB, CAROL] {
             scope.spawn(|| assert_login(&server, user, PASSWORD, DEFERRED));
         }
     });
-    change("Six-tall-trees");
+    change_in_directory("Six-tall-trees");
     site.write("ldap-password", "Six-tall-trees");
     assert_login(&server, ANN, PASSWORD, ACCEPTED);
 
-    // Twice, since the former password works for another hour.
-    change("Seven-wet-roads");
-    change("Eight-dry-hills");
+    // Now the directory is first. Two changes, since the former password works for another hour.
+    change_in_directory("Seven-wet-roads");
+    change_in_directory("Eight-dry-hills");
     for user in [BOB, CAROL] {
         assert_login(&server, user, PASSWORD, DEFERRED);
     }

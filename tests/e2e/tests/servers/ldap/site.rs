@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use cassmail_testbed::{
-    Authority, Configuration, EnclosedProgram, Enclosure, Record, Samba, Server, Slapd,
+    Authority, Configuration, EnclosedProgram, Enclosure, Record, Samba, Server, Slapd, free_port,
     serve_names, set_mode,
 };
 use rcgen::{ExtendedKeyUsagePurpose, SanType};
@@ -26,13 +26,29 @@ pub(super) const SERVICE_PASSWORD: &str = "Only-for-searches-1";
 pub(super) const SERVICE_LOGIN: &str =
     "bind_dn = 'cn=cassmail,cn=Users,dc=clinic,dc=example'\npassword_file = \"ldap-password\"\n";
 
-/// Wrong passwords count, as on a real server.
+/// The login throttle counts wrong passwords, as on a real server.
 pub(super) const CONFIGURATION: Configuration = Configuration {
     exempt: false,
     ..Configuration::DEFAULT
 };
 
-/// The files of a test: an authority, its certificate for [`HOST`], and the service's password.
+/// The ports of a slapd on the loopback.
+#[derive(Clone, Copy)]
+pub(super) struct SlapdPorts {
+    pub(super) ldap: u16,
+    pub(super) ldaps: u16,
+}
+
+impl SlapdPorts {
+    pub(super) fn free() -> Self {
+        Self {
+            ldap: free_port(),
+            ldaps: free_port(),
+        }
+    }
+}
+
+/// The files of a test: a CA, its certificate for [`HOST`], and the service's password.
 pub(super) struct Site {
     layers: PathBuf,
     folder: TempDir,
@@ -44,11 +60,13 @@ impl Site {
             layers: installed(package)?,
             folder: tempfile::tempdir().unwrap(),
         };
+
         let authority = Authority::root("Clinic CA");
-        let certificate = authority.issue_with(HOST, |it| {
-            it.subject_alt_names = vec![SanType::DnsName(HOST.try_into().unwrap())];
-            it.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        let certificate = authority.issue_with(HOST, |parameters| {
+            parameters.subject_alt_names = vec![SanType::DnsName(HOST.try_into().unwrap())];
+            parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         });
+
         certificate.write(site.folder.path(), "dc1");
         site.write("ca.pem", &authority.pem());
         site.write("ldap-password", SERVICE_PASSWORD);
@@ -67,6 +85,7 @@ impl Site {
             &self.path("dc1.pem"),
             &self.path("dc1.key"),
         );
+
         samba.user(&["create", "cassmail", SERVICE_PASSWORD]);
         for (name, address) in [("ann", ANN), ("bob", BOB), ("carol", CAROL)] {
             samba.user(&["create", name, PASSWORD, "--mail-address", address]);
@@ -75,16 +94,16 @@ impl Site {
     }
 
     /// Adds the service's user, Ann and Bob to a slapd, and starts it.
-    pub(super) fn slapd(&self, slapd: Slapd, [port, tls_port]: [u16; 2]) -> EnclosedProgram {
+    pub(super) fn slapd(&self, slapd: Slapd, ports: SlapdPorts) -> EnclosedProgram {
         slapd
             .certificate(&self.path("dc1.pem"), &self.path("dc1.key"))
             .user("cassmail", "cassmail@other.example", SERVICE_PASSWORD)
             .user("ann", ANN, PASSWORD)
             .user("bob", BOB, PASSWORD)
-            .start(&self.enclosure(), port, tls_port)
+            .start(&self.enclosure(), ports.ldap, ports.ldaps)
     }
 
-    /// Completes a `[[login.ldap]]` with the authority, and with the address of [`HOST`].
+    /// Completes a `[[login.ldap]]` with the CA, and with a name server that resolves [`HOST`].
     pub(super) fn settings(&self, address: Ipv4Addr, table: &str) -> String {
         format!(
             "ca_certificates = '{}'\n[dns]\nname_servers = ['127.0.0.1:{}']\n{}",
@@ -105,8 +124,8 @@ impl Site {
     }
 
     fn enclosure(&self) -> Enclosure {
-        let own = tempfile::tempdir_in(&self.folder).unwrap();
-        Enclosure::new(self.layers.clone(), own.keep())
+        let folder = tempfile::tempdir_in(&self.folder).unwrap();
+        Enclosure::new(self.layers.clone(), folder.keep())
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -115,10 +134,10 @@ impl Site {
 }
 
 /// A `[[login.ldap]]` with these servers and additional lines.
-pub(super) fn table(urls: &[String], more: &str) -> String {
+pub(super) fn table(urls: &[String], extra_lines: &str) -> String {
     format!(
         "[[login.ldap]]\ndomains = ['clinic.example']\nbase = 'dc=clinic,dc=example'\n\
-         urls = {urls:?}\n{more}"
+         urls = {urls:?}\n{extra_lines}"
     )
 }
 
