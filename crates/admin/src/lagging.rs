@@ -5,36 +5,37 @@ use std::cell::Cell;
 use axum::http::{HeaderMap, HeaderValue};
 use cassmail_store::Store;
 
-/// The field in the answer to a change that names such data centers.
+/// The response header that names the data centers that may not have a change yet.
 const HEADER: &str = "cassmail-lagging-data-center";
 
 tokio::task_local! {
-    /// The last value of the field in the answers that the task has got.
+    /// The last value of [`HEADER`] in the responses that this task has received.
     static LAGGING: Cell<Option<String>>;
 }
 
-/// Adds the field to the answer to a change, during a cut.
-pub(crate) fn announce(store: &dyn Store, answer: &mut HeaderMap) {
+/// Adds [`HEADER`] to the response to a change, if a data center lags behind.
+pub(crate) fn announce(store: &dyn Store, headers: &mut HeaderMap) {
     let names = store.lagging_data_centers();
     if let Some(names) = names.and_then(|names| HeaderValue::try_from(names).ok()) {
-        answer.insert(HEADER, names);
+        headers.insert(HEADER, names);
     }
 }
 
-/// Remembers the field of an answer for [`with_cut_warning`].
-pub(crate) fn observe(answer: &HeaderMap) {
-    if let Some(names) = answer.get(HEADER) {
+/// Remembers the lagging data centers of a response for [`with_cut_warning`].
+pub(crate) fn observe(headers: &HeaderMap) {
+    if let Some(names) = headers.get(HEADER) {
         let names = String::from_utf8_lossy(names.as_bytes()).into_owned();
-        // Other clients show no warning.
+        // Fails outside of `with_cut_warning`, where nobody would show the warning.
         let _ = LAGGING.try_with(|lagging| lagging.set(Some(names)));
     }
 }
 
 /// Runs work that calls the API. Returns its result, and a warning if it has changed something
-/// during a cut.
+/// during a network partition.
 pub async fn with_cut_warning<T>(work: impl Future<Output = T>) -> (T, Option<String>) {
-    let watched = async { (work.await, LAGGING.with(Cell::take)) };
-    let (result, names) = LAGGING.scope(Cell::default(), watched).await;
+    let observed_work = async { (work.await, LAGGING.with(Cell::take)) };
+    let (result, names) = LAGGING.scope(Cell::default(), observed_work).await;
+
     let warning = names.map(|names| {
         format!(
             "data center {names} may not know this change yet; if it takes access away and \

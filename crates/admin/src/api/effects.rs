@@ -1,4 +1,4 @@
-//! `.../effects`: what a change would do that cannot be undone. These calls change nothing.
+//! `.../effects`: previews of the irreversible effects of a change. These calls change nothing.
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};

@@ -34,12 +34,13 @@ pub const SET_SOURCE: Endpoint<Address, Json<PasswordSourceChange>, ()> = Endpoi
 #[serde(deny_unknown_fields)]
 pub struct LdapQuestion {
     pub address: String,
-    /// Is tried until a server refuses it. Only for administrators of the whole server.
+    /// A password to try on each LDAP server, until one refuses it. Only for administrators of the
+    /// whole server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
 }
 
-/// It has one of the three results.
+/// The answer of one LDAP server. Exactly one of `found`, `refused` and `failed` is set.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 pub struct LdapServerAnswer {
     pub url: String,
@@ -57,7 +58,7 @@ pub struct LdapServerAnswer {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LdapImport {
-    /// Whether existing accounts of these users lose their local passwords.
+    /// Whether existing accounts of LDAP users lose their local passwords.
     #[serde(default)]
     pub convert: bool,
     /// Changes nothing, and reports what the import would do.
@@ -73,7 +74,7 @@ pub struct LdapImportReport {
     pub local: Vec<String>,
     /// The number of users whose accounts had their password in LDAP already.
     pub unchanged: u64,
-    /// Accounts with their password in LDAP whose user is gone or disabled.
+    /// Accounts that use LDAP, but whose LDAP user is gone or disabled.
     pub missing: Vec<String>,
     /// Addresses that get no account on purpose, such as aliases.
     pub skipped: Vec<LdapImportNote>,

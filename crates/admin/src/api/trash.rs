@@ -90,23 +90,23 @@ pub struct TrashedMessage {
     pub came_at: u64,
     pub removed_at: u64,
     pub kept_until: u64,
-    /// The requested header fields that it has, as in the list of a mailbox.
+    /// The requested header fields that the message has, as in the list of a mailbox.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, String>,
-    /// For the next page.
+    /// Pass this as `after` to get the next page.
     pub position: String,
 }
 
-/// It needs either `ids` or `since`.
+/// Which messages to restore. Set either `ids` or `since`.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TrashRestoreRequest {
-    /// If one of them is not in the trash, none is restored.
+    /// The IDs of the messages. If any message is not in the trash, none is restored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ids: Vec<String>,
-    /// All that were removed at this time or later, in seconds since 1970.
+    /// All messages that were removed at this time or later, in seconds since 1970.
     pub since: Option<u64>,
-    /// Whether nothing is changed.
+    /// Changes nothing, and reports what would be restored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
 }
@@ -114,15 +114,15 @@ pub struct TrashRestoreRequest {
 /// Each message counts once, however often it was restored and removed.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct TrashRestored {
-    /// How many were restored now, or would be without a dry run.
+    /// How many messages were restored now, or would be without a dry run.
     pub restored: u64,
-    /// Their size, which the store needs once more.
+    /// Bytes that the restored copies take.
     pub octets: u64,
-    /// How many the mailbox has from an earlier restore.
+    /// How many messages the mailbox already has from an earlier restore.
     pub present: u64,
-    /// The IDs of those whose text is no longer in the trash.
+    /// The IDs of messages whose text is no longer in the trash.
     pub gone: Vec<String>,
-    /// The IDs of those that cannot be read.
+    /// The IDs of messages that cannot be read.
     pub damaged: Vec<String>,
 }
 
@@ -131,13 +131,13 @@ pub struct TrashRestored {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct TrashFilter {
-    /// Only those that were removed before this time, in seconds since 1970.
+    /// Only messages that were removed before this time, in seconds since 1970.
     pub before: Option<u64>,
     /// Only the message with this ID.
     pub id: Option<String>,
 }
 
-/// A message of several mailboxes counts for each.
+/// The size of a trash. A message in several mailboxes counts once for each mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrashSize {
     pub messages: u64,

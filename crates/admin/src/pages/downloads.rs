@@ -13,7 +13,7 @@ use super::parts::{ListQuery, word};
 use crate::api::domains;
 use crate::api::search::{self, AccountQuery, DomainQuery, DomainRow};
 
-/// The rows that one call reads.
+/// The number of rows that one API call reads.
 const BATCH_SIZE: usize = 1000;
 
 pub(super) fn routes() -> Router<PageState> {
@@ -24,15 +24,16 @@ pub(super) fn routes() -> Router<PageState> {
 
 async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
     let mut file = CsvFile::new("address,state,messages,bytes,max_messages,max_bytes,last_login");
-    let mut wanted = Query(AccountQuery {
+    let mut query = Query(AccountQuery {
         limit: Some(BATCH_SIZE),
         ..matching(&list)?
     });
-    let number = |number: Option<u64>| number.map(|known| known.to_string()).unwrap_or_default();
+
     loop {
-        let Json(page) = user.get(&search::ACCOUNTS, [], &wanted).await?;
+        let Json(page) = user.get(&search::ACCOUNTS, [], &query).await?;
         for row in &page.accounts {
-            let (used, limits) = (row.account.used.as_ref(), row.account.limits.as_ref());
+            let used = row.account.used.as_ref();
+            let limits = row.account.limits.as_ref();
             file.add_row(
                 &row.account.address,
                 &[
@@ -45,8 +46,9 @@ async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> 
                 ],
             );
         }
-        wanted.after = page.next;
-        if wanted.after.is_none() {
+
+        query.after = page.next;
+        if query.after.is_none() {
             return Ok(file.into_download("accounts.csv"));
         }
     }
@@ -54,57 +56,73 @@ async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> 
 
 async fn domains(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
     let mut file = CsvFile::new("domain,accounts,aliases,messages,bytes,counted_at");
-    let mut wanted = Query(DomainQuery {
+    let mut query = Query(DomainQuery {
         q: list.given("q"),
         after: None,
         limit: Some(BATCH_SIZE),
     });
+
     loop {
-        let Json(page) = user.get(&search::DOMAINS, [], &wanted).await?;
-        let hosted = page
+        let Json(page) = user.get(&search::DOMAINS, [], &query).await?;
+        let hosted_domains = page
             .domains
             .into_iter()
             .filter(|row| row.domain.alias_of.is_none());
-        for DomainRow { domain, figures } in hosted {
-            let (accounts, aliases, used, at) = if let Some(known) = figures {
-                (known.accounts, known.aliases, known.used, known.counted_at)
+        for DomainRow { domain, figures } in hosted_domains {
+            let (accounts, aliases, used, counted_at) = if let Some(cache) = figures {
+                (cache.accounts, cache.aliases, cache.used, cache.counted_at)
             } else {
-                let Json(now) = user.get(&domains::SHOW_USAGE, [&domain.name], &()).await?;
-                (now.accounts, now.aliases, now.used, user.now())
+                let Json(usage) = user.get(&domains::SHOW_USAGE, [&domain.name], &()).await?;
+                (usage.accounts, usage.aliases, usage.used, user.now())
             };
-            let counts =
-                [accounts, aliases, used.messages, used.octets].map(|count| count.to_string());
-            file.add_row(&domain.name, &[counts.join(","), time(at, "%FT%TZ")]);
+            file.add_row(
+                &domain.name,
+                &[
+                    accounts.to_string(),
+                    aliases.to_string(),
+                    used.messages.to_string(),
+                    used.octets.to_string(),
+                    time(counted_at, "%FT%TZ"),
+                ],
+            );
         }
-        wanted.after = page.next;
-        if wanted.after.is_none() {
+
+        query.after = page.next;
+        if query.after.is_none() {
             return Ok(file.into_download("domains.csv"));
         }
     }
 }
 
-fn time(seconds: u64, format: &str) -> String {
-    let stamp = jiff::Timestamp::from_second(seconds.try_into().unwrap_or_default());
-    stamp.unwrap_or_default().strftime(format).to_string()
+fn number(value: Option<u64>) -> String {
+    value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-/// A table whose first column has names that people have chosen; the others need no quotes.
+fn time(seconds: u64, format: &str) -> String {
+    jiff::Timestamp::from_second(seconds.try_into().unwrap_or_default())
+        .unwrap_or_default()
+        .strftime(format)
+        .to_string()
+}
+
+/// A CSV file. Only the first column is quoted, since only that has names that people have chosen.
 struct CsvFile(String);
 
 impl CsvFile {
-    /// Without the byte order mark, Excel does not read UTF-8.
+    /// Begins with a byte order mark, without which Excel does not read UTF-8.
     fn new(headings: &str) -> Self {
         Self(format!("\u{feff}{headings}\r\n"))
     }
 
     fn add_row(&mut self, name: &str, others: &[String]) {
-        // A spreadsheet would take such a name for a formula, also in quotes.
+        // A spreadsheet would run a name such as `=1+1` as a formula, even in quotes.
         let guard = if name.starts_with(char::is_alphanumeric) || name.starts_with('_') {
             ""
         } else {
             "'"
         };
         let name = name.replace('"', "\"\"");
+
         self.0
             .extend(["\"", guard, &name, "\",", &others.join(","), "\r\n"]);
     }

@@ -22,33 +22,36 @@ pub(super) async fn show(user: &PageUser, address: &str, id: &str) -> Shown {
         let text = "the message cannot be read from the storage; the log says why";
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text)
     })?;
+
     // All administrators share one thread, which a stranger's message must not hold up.
     let decoded = tokio::task::spawn_blocking(move || PlainText::of(&start)).await;
-    let Ok(Some(found)) = decoded else {
+    let Ok(Some(plain_text)) = decoded else {
         return Ok(caution(format!(
             "This message cannot be decoded. {DOWNLOAD}"
         )));
     };
+
     Ok(html! {
-        @if found.is_cut {
+        @if plain_text.is_cut {
             @let kib = PlainText::MAX_INPUT_SIZE >> 10;
             (caution(format!("Only text in the first {kib} KiB of this message is shown.")))
         }
-        @if found.is_damaged {
+        @if plain_text.is_damaged {
             (caution(format!("A part of this message cannot be decoded. {DOWNLOAD}")))
         }
-        @if found.text.is_empty() {
+        @if plain_text.text.is_empty() {
             (empty(format!("No plain text. {OTHER_PARTS}"), ""))
         } @else {
-            pre.text dir="auto" { (found.text) }
-            @if found.has_other_parts { p { (OTHER_PARTS) } }
+            pre.text dir="auto" { (plain_text.text) }
+            @if plain_text.has_other_parts { p { (OTHER_PARTS) } }
         }
     })
 }
 
-/// Reads a message until it ends, or until more is there than is decoded.
+/// Reads a message until it ends, or until it exceeds [`PlainText::MAX_INPUT_SIZE`].
 async fn read_start(message: Body) -> Result<Vec<u8>, axum::Error> {
-    let (mut pieces, mut start) = (message.into_data_stream(), Vec::new());
+    let mut pieces = message.into_data_stream();
+    let mut start = Vec::new();
     while start.len() <= PlainText::MAX_INPUT_SIZE
         && let Some(piece) = pieces.try_next().await?
     {

@@ -13,7 +13,7 @@ use super::parts::{
     ListQuery, account_path, alias_path, button_link, caution, count, domain_path, empty, number,
     readable_name, section,
 };
-use crate::api::search::{self, Matches, NameKind, SearchQuery};
+use crate::api::search::{self, Matches, NameKind, SearchQuery, SearchResult};
 use crate::api::{domains, messages, queue};
 
 pub(super) fn routes() -> Router<PageState> {
@@ -57,11 +57,13 @@ fn in_messages(user: &PageUser, text: &str) -> Option<String> {
 }
 
 async fn show(user: PageUser, list: ListQuery) -> Outcome {
-    let (text, page) = (without_name(list.text("q")), Page::new(Tab::None, "Search"));
+    let text = without_name(list.text("q"));
+    let page = Page::new(Tab::None, "Search");
     let field = list
         .filters()
         .search("q", "Account, domain, alias or message")
         .finish();
+
     if text.is_empty() {
         return page
             .state("Type a part of a name, an IP address, or the ID of a message.")
@@ -70,61 +72,81 @@ async fn show(user: PageUser, list: ListQuery) -> Outcome {
     if let Some(path) = of_mail(&user, text).await {
         return go_to(path, "");
     }
-    let found = match user
-        .get(
-            &search::SEARCH,
-            [],
-            &Query(SearchQuery { q: text.to_owned() }),
-        )
-        .await
-    {
-        Ok(Json(found)) => found,
+
+    let search_query = Query(SearchQuery { q: text.to_owned() });
+    let result = match user.get(&search::SEARCH, [], &search_query).await {
+        Ok(Json(result)) => result,
         Err(problem) => return page.show(html! { (field) (list.or_problem(Err(problem))?) }),
     };
-    let sees_domains = user.may(&domains::SHOW);
-    match found.exact.map(|exact| (exact.kind, exact.name)) {
-        Some((NameKind::Account, name)) => return go_to(account_path(&name), ""),
-        Some((NameKind::Alias, name)) => return go_to(alias_path(&name), ""),
-        Some((NameKind::Domain, name)) if sees_domains => return go_to(domain_path(&name), ""),
-        _ => {}
+    if let Some(path) = path_of_exact_match(&user, &result) {
+        return go_to(path, "");
     }
+
+    show_matches(&user, page, &field, &result, text)
+}
+
+/// The page of the account, alias or domain whose whole name was typed, if the user may see it.
+fn path_of_exact_match(user: &PageUser, result: &SearchResult) -> Option<String> {
+    let exact = result.exact.as_ref()?;
+    match exact.kind {
+        NameKind::Account => Some(account_path(&exact.name)),
+        NameKind::Alias => Some(alias_path(&exact.name)),
+        NameKind::Domain => user.may(&domains::SHOW).then(|| domain_path(&exact.name)),
+        NameKind::Unknown => None,
+    }
+}
+
+/// Lists the names that contain `text`, below the search field.
+fn show_matches(
+    user: &PageUser,
+    page: Page,
+    field: &Markup,
+    result: &SearchResult,
+    text: &str,
+) -> Outcome {
     let mut groups = vec![
         (
             "Accounts",
-            &found.accounts,
+            &result.accounts,
             account_path as fn(&str) -> String,
         ),
-        ("Aliases", &found.aliases, alias_path),
+        ("Aliases", &result.aliases, alias_path),
     ];
-    if sees_domains {
-        groups.insert(0, ("Domains", &found.domains, domain_path));
+    if user.may(&domains::SHOW) {
+        groups.insert(0, ("Domains", &result.domains, domain_path));
     }
     let total: u64 = groups.iter().map(|(_, matches, _)| matches.count).sum();
+
     let mail = button_link(
-        in_messages(&user, text).filter(|_| text.contains(['@', '.'])),
+        in_messages(user, text).filter(|_| text.contains(['@', '.'])),
         "Search messages",
     );
-    let stopped = found.stopped_in.as_ref().map(|domain| {
-        caution(format!(
-            "The time ran out in {}. Search there in the list of accounts.",
-            readable_name(domain)
-        ))
-    });
-    let stopped = stopped.unwrap_or_default();
+    let timeout_warning = result
+        .stopped_in
+        .as_ref()
+        .map(|domain| {
+            caution(format!(
+                "The time ran out in {}. Search there in the list of accounts.",
+                readable_name(domain)
+            ))
+        })
+        .unwrap_or_default();
+
     if total == 0 {
-        let nothing = match found.stopped_in {
+        let nothing = match result.stopped_in {
             Some(_) => format!("Nothing with \"{text}\" was found until then."),
             None => format!(
                 "Nothing contains \"{text}\". Searched: accounts, aliases and domains that you \
                  administer."
             ),
         };
-        return page.show(html! { (field) (stopped) (empty(nothing, mail)) });
+        return page.show(html! { (field) (timeout_warning) (empty(nothing, mail)) });
     }
+
     page.state(format!("Found {} with \"{text}\".", count(total, "name")))
         .aside(mail)
         .show(html! {
-            (field) (stopped)
+            (field) (timeout_warning)
             @for (title, matches, path_of) in groups { (group(title, matches, path_of, text)) }
         })
 }

@@ -24,12 +24,13 @@ pub(super) fn routes() -> Router<PageState> {
 }
 
 async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
-    let wanted = Query(TrashPage {
+    let query = Query(TrashPage {
         after: list.after(),
         limit: Some(PAGE_SIZE),
         headers: Some("from,subject".to_owned()),
     });
-    let List(messages) = user.get(&trash::LIST, [&address], &wanted).await?;
+    let List(messages) = user.get(&trash::LIST, [&address], &query).await?;
+
     let may_restore = user.may(&trash::RESTORE) && !messages.is_empty();
     let path = at(&address) + "/trash/restore";
     let selection = Selection {
@@ -41,6 +42,7 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
         },
         list: None,
     };
+
     let columns = [
         Column::text("Subject"),
         Column::text("From"),
@@ -63,17 +65,11 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
             ],
         );
     }
-    let state = match user.get(&trash::SHOW, [], &()).await.map(|it| it.days) {
-        Ok(0) => "The trash is off. To turn it on: cassmail trash set --days 14".to_owned(),
-        Ok(days) => format!(
-            "Mail that its owner removes is kept for {}.",
-            count(u64::from(days), "day")
-        ),
-        Err(_) => "If the server has a trash, it keeps mail that its owner removes.".to_owned(),
-    };
-    let all = may_restore.then(|| format!("{path}?all=yes"));
+
+    let state = describe_setting(&user).await;
+    let restore_all = may_restore.then(|| format!("{path}?all=yes"));
     page_of(&address, "Trash")
-        .aside(button_link(all, "Restore all"))
+        .aside(button_link(restore_all, "Restore all"))
         .state(state)
         .show(html! {
             (selection.around(&table.or(empty("The trash is empty.", ""))))
@@ -81,9 +77,26 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
         })
 }
 
+/// Says how long the trash keeps mail, or only what a trash is if the setting cannot be read.
+async fn describe_setting(user: &PageUser) -> String {
+    let Ok(setting) = user.get(&trash::SHOW, [], &()).await else {
+        return "If the server has a trash, it keeps mail that its owner removes.".to_owned();
+    };
+
+    match setting.days {
+        0 => "The trash is off. To turn it on: cassmail trash set --days 14".to_owned(),
+        days => format!(
+            "Mail that its owner removes is kept for {}.",
+            count(u64::from(days), "day")
+        ),
+    }
+}
+
 async fn restore_form(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
     user.needs(&trash::RESTORE)?;
-    let (ids, back) = (list.fields.all("id"), at(&address) + "/trash");
+
+    let ids = list.fields.all("id");
+    let back = at(&address) + "/trash";
     let title = match ids.len() {
         0 if list.given("all").is_some() => "Restore the whole trash".to_owned(),
         0 => {
@@ -93,6 +106,7 @@ async fn restore_form(user: PageUser, Path(address): Path<String>, list: ListQue
         }
         number => format!("Restore {}", count(number, "message")),
     };
+
     let form = user
         .own_form()
         .hidden("ids", &ids.join(" "))
@@ -107,14 +121,17 @@ async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
         ids,
         dry_run: false,
     });
-    let Json(done) = sent.change(&trash::RESTORE, [&address], &request).await?;
-    let mut sentences = vec![format!("Restored {}.", count(done.restored, "message"))];
-    for (number, what) in [
-        (done.present, "In the mailbox already"),
-        (done.gone.len() as u64, "No longer in the trash"),
-        (done.damaged.len() as u64, "Damaged"),
+    let Json(report) = sent.change(&trash::RESTORE, [&address], &request).await?;
+
+    let mut sentences = vec![format!("Restored {}.", count(report.restored, "message"))];
+    for (number, label) in [
+        (report.present, "In the mailbox already"),
+        (report.gone.len() as u64, "No longer in the trash"),
+        (report.damaged.len() as u64, "Damaged"),
     ] {
-        sentences.extend((number > 0).then(|| format!("{what}: {number}.")));
+        if number > 0 {
+            sentences.push(format!("{label}: {number}."));
+        }
     }
     go_to(at(&address), sentences.join(" "))
 }

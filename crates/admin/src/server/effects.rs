@@ -1,4 +1,4 @@
-//! `.../effects`: what a change would do that cannot be undone.
+//! `.../effects`: previews of the irreversible effects of a change.
 
 use std::time::Duration;
 
@@ -15,8 +15,10 @@ use crate::api::field;
 use crate::api::retention::{Mode, RequestedRetention};
 use crate::status::counted;
 
-/// Mailboxes are listed in batches of this size, and no batch is begun after the time.
+/// The number of mailboxes that are examined in one batch.
 const BATCH_SIZE: usize = 100;
+
+/// No new batch begins after this time; the count is then reported as partial.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn serve(routes: Routes) -> Routes {
@@ -27,10 +29,12 @@ pub(super) fn serve(routes: Routes) -> Routes {
 }
 
 async fn of_renaming(api: Api, call: Call<Domain, Json<Renaming>>) -> ApiResult<Json<Effects>> {
-    let (old, new): (_, Domain) = (&call.at, field("to", &call.input.to)?);
+    let old = &call.at;
+    let new: Domain = field("to", &call.input.to)?;
     let Some(merge) = api.administration.merge_effects(old, &new).await? else {
         return Ok(Json::default());
     };
+
     let mut warnings = vec![format!(
         "This moves {} and {} of {old} into {new}, which has {}. Renaming back would \
          move all of them.",
@@ -38,6 +42,7 @@ async fn of_renaming(api: Api, call: Call<Domain, Json<Renaming>>) -> ApiResult<
         counted(merge.aliases, "alias", "aliases"),
         counted(merge.existing_accounts, "account", "accounts"),
     )];
+
     for (logins, verb) in [(merge.gaining, "gains"), (merge.losing, "loses")] {
         let names = match logins.len() as u64 {
             0 => continue,
@@ -48,10 +53,12 @@ async fn of_renaming(api: Api, call: Call<Domain, Json<Renaming>>) -> ApiResult<
             "Who {verb} access to the accounts of {old} and their mail: {names}."
         ));
     }
+
     if let Some(change) = merge.retention {
         warnings.push(format!("The accounts get the retention rule of {new}."));
         warnings.extend(loss_in(&api, old, change).await?.warnings);
     }
+
     Ok(Json(Effects { warnings }))
 }
 
@@ -63,14 +70,23 @@ async fn of_domain_retention(
     Ok(Json(loss_in(&api, &call.at, change).await?))
 }
 
+/// Counts the mail that a change of the retention of a domain would delete.
 async fn loss_in(api: &Api, domain: &Domain, of_domain: RetentionChange) -> ApiResult<Effects> {
     let rule = ProposedRule {
         of_domain,
         ..ProposedRule::default()
     };
     let domain = api.administration.domain(domain).await?.name;
-    let (begun_at, mut after, mut loss) = (api.clock.now(), None, Loss::default());
-    loss.is_partial = api.retention_mode() == Mode::Remove;
+    if api.retention_mode() != Mode::Remove {
+        return Ok(Effects::default());
+    }
+
+    let begun_at = api.clock.now();
+    let mut after = None;
+    let mut loss = Loss {
+        is_partial: true,
+        ..Loss::default()
+    };
     while loss.is_partial && api.clock.now().since(begun_at) < COUNT_TIMEOUT {
         let page = api
             .administration
@@ -78,9 +94,10 @@ async fn loss_in(api: &Api, domain: &Domain, of_domain: RetentionChange) -> ApiR
             .await?;
         after = page.last().map(|last| last.address.local().clone());
         loss.is_partial = !page.is_empty();
-        let addresses = page.into_iter().map(|one| one.address).collect();
+        let addresses = page.into_iter().map(|account| account.address).collect();
         loss.add(&api.retention_worker.due_with(addresses, rule).await?);
     }
+
     Ok(loss.into_effects())
 }
 
@@ -93,6 +110,7 @@ async fn of_account_retention(
         ..ProposedRule::default()
     };
     let address = api.administration.account_summary(&call.at).await?.address;
+
     let mut loss = Loss::default();
     if api.retention_mode() == Mode::Remove {
         loss.add(&api.retention_worker.due_with(vec![address], rule).await?);
@@ -104,8 +122,10 @@ async fn of_account_retention(
 #[derive(Default)]
 struct Loss {
     messages: u64,
+    /// The number of mailboxes that would lose mail.
     mailboxes: u64,
-    examined: u64,
+    examined_mailboxes: u64,
+    /// Whether some mailboxes may not have been examined.
     is_partial: bool,
 }
 
@@ -118,9 +138,10 @@ impl Loss {
                 .messages
                 .map_or(0, |limit| (due.messages as u64).saturating_sub(limit));
             let count = excess.max(due.ids.len() as u64);
+
             self.messages += count;
             self.mailboxes += u64::from(count > 0);
-            self.examined += 1;
+            self.examined_mailboxes += 1;
         }
     }
 
@@ -136,7 +157,7 @@ impl Loss {
         if self.is_partial {
             warnings.push(format!(
                 "That counts only the first {} accounts.",
-                self.examined
+                self.examined_mailboxes
             ));
         }
         Effects { warnings }

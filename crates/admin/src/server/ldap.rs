@@ -19,7 +19,8 @@ use crate::api::{List, field};
 use crate::client::Client;
 use crate::problem::Problem;
 
-/// A conversion searches LDAP, and has to leave connections for logins.
+/// Maximum number of accounts that an import changes at once: each conversion searches LDAP, and
+/// logins need some of the connections.
 const MAX_CONCURRENT_CHANGES: usize = 8;
 
 pub(super) fn serve(routes: Routes) -> Routes {
@@ -32,29 +33,32 @@ pub(super) fn serve(routes: Routes) -> Routes {
 async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<LdapServerAnswer>> {
     let address = field("address", &call.input.address)?;
     let password = call.input.0.password.map(Secret::new);
-    // No limit for guesses applies here, and these passwords open more than mail.
+
+    // The login throttle does not apply here, and an LDAP password opens more than mail.
     if password.is_some() && call.by.rights.domain_access != DomainAccess::All {
         let text = "only an administrator of the whole server may try a password";
         return Err(Problem::new(StatusCode::FORBIDDEN, text));
     }
-    let mut shown = Vec::new();
-    for (url, answer) in api
+
+    let results = api
         .administration
         .check_ldap(&address, password.as_ref())
-        .await?
-    {
-        let mut one = LdapServerAnswer {
+        .await?;
+
+    let mut answers = Vec::new();
+    for (url, result) in results {
+        let mut answer = LdapServerAnswer {
             url,
             ..LdapServerAnswer::default()
         };
-        match answer {
-            Ok(LdapAnswer::Found(user)) => one.found = Some(user.dn),
-            Ok(LdapAnswer::Refused(reason)) => one.refused = Some(reason.to_owned()),
-            Err(error) => one.failed = Some(error.to_string()),
+        match result {
+            Ok(LdapAnswer::Found(user)) => answer.found = Some(user.dn),
+            Ok(LdapAnswer::Refused(reason)) => answer.refused = Some(reason.to_owned()),
+            Err(error) => answer.failed = Some(error.to_string()),
         }
-        shown.push(one);
+        answers.push(answer);
     }
-    Ok(List(shown))
+    Ok(List(answers))
 }
 
 async fn import(
@@ -68,15 +72,19 @@ async fn import(
         .administration
         .plan_ldap_import(&call.at, call.input.convert)
         .await?;
+
     if !call.input.check {
-        for some in plan.chunks_mut(MAX_CONCURRENT_CHANGES) {
-            let changes = some.iter_mut().map(|step| apply(&calls.client, step));
+        for batch in plan.chunks_mut(MAX_CONCURRENT_CHANGES) {
+            let changes = batch
+                .iter_mut()
+                .map(|(address, outcome)| apply(&calls.client, address, outcome));
             join_all(changes)
                 .await
                 .into_iter()
                 .collect::<ApiResult<()>>()?;
         }
     }
+
     let mut report = LdapImportReport::default();
     for (address, outcome) in plan {
         match outcome {
@@ -92,12 +100,13 @@ async fn import(
     Ok(Json(report))
 }
 
-/// Makes a planned change by a call of its own, so that the audit log names the account first.
-async fn apply(client: &Client, (address, outcome): &mut (String, Outcome)) -> ApiResult<()> {
-    let done = match outcome {
+/// Makes a planned change through its own API call, so that the audit log names the account before
+/// it changes. A refusal is recorded in `outcome`; only a server error is returned.
+async fn apply(client: &Client, address: &str, outcome: &mut Outcome) -> ApiResult<()> {
+    let result = match outcome {
         Outcome::Created(marker) => {
-            let new = NewAccount {
-                address: address.clone(),
+            let account = NewAccount {
+                address: address.to_owned(),
                 password: None,
                 password_hash: Some(marker.clone()),
                 state: None,
@@ -105,27 +114,29 @@ async fn apply(client: &Client, (address, outcome): &mut (String, Outcome)) -> A
                 logins_disabled: false,
                 awaits_import: false,
             };
-            client.ask(&ADD, [], Json(new)).await
+            client.ask(&ADD, [], Json(account)).await
         }
         Outcome::Converted => {
-            let new = PasswordSourceChange {
+            let change = PasswordSourceChange {
                 ldap: true,
                 password: None,
             };
-            client.ask(&SET_SOURCE, [address.as_str()], Json(new)).await
+            client.ask(&SET_SOURCE, [address], Json(change)).await
         }
         _ => Ok(()),
     };
-    match done.map_err(problem_of) {
+
+    match result.map_err(problem_of) {
         Err(refusal) if refusal.status < 500 => *outcome = Outcome::Failed(refusal.detail),
-        done => done?,
+        result => result?,
     }
     Ok(())
 }
 
 async fn set_source(api: Api, call: Call<Address, Json<PasswordSourceChange>>) -> ApiResult<()> {
-    let (accounts, Json(new)) = (&api.administration, call.input);
-    match (new.ldap, new.password.map(Secret::new)) {
+    let accounts = &api.administration;
+    let Json(change) = call.input;
+    match (change.ldap, change.password.map(Secret::new)) {
         (true, None) => Ok(accounts.use_ldap_password(&call.at).await?),
         (false, Some(password)) => Ok(accounts.use_local_password(&call.at, password).await?),
         _ => Err(Problem::invalid("password", "expected either this or ldap")),

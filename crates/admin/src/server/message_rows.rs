@@ -11,13 +11,14 @@ use cassmail_store::traces::{
 use super::messages::bare;
 use crate::api::messages::{MessageOutcome, MessageRow, RecipientsOutcome};
 
-/// The row for the events of a message, which are the oldest first.
+/// Sums up a message in one row. `history` has its events, the oldest first.
 pub(super) fn row(id: Option<MessageId>, history: &[TraceEvent]) -> MessageRow {
     let mut summary = Summary::default();
     // The newest first, so that the last result for a recipient counts.
     for event in history.iter().rev() {
         summary.add(id, event);
     }
+
     let Summary {
         mut row,
         results,
@@ -28,6 +29,7 @@ pub(super) fn row(id: Option<MessageId>, history: &[TraceEvent]) -> MessageRow {
     if row.to.is_empty() {
         row.to = targets.into_iter().map(Address::to_string).collect();
     }
+
     let mut outcomes = BTreeMap::new();
     for (recipient, (outcome, reply)) in results {
         let group = outcomes
@@ -39,6 +41,7 @@ pub(super) fn row(id: Option<MessageId>, history: &[TraceEvent]) -> MessageRow {
             });
         group.recipients.extend(recipient);
     }
+
     // A client that pipelines sends its data although all recipients were refused.
     outcomes.retain(|_, group| !group.recipients.is_empty() || row.to.is_empty());
     row.outcomes = outcomes.into_values().collect();
@@ -48,10 +51,12 @@ pub(super) fn row(id: Option<MessageId>, history: &[TraceEvent]) -> MessageRow {
 #[derive(Default)]
 struct Summary<'a> {
     row: MessageRow,
-    /// The outcome and the reply for each recipient; none stands for a refusal without any.
+    /// The outcome and the reply for each recipient. The key `None` stands for a refusal that names
+    /// no recipient.
     results: BTreeMap<Option<String>, (MessageOutcome, Option<&'a str>)>,
-    /// The recipients at other servers, and the addresses that have forwarded to them.
+    /// The recipients at other servers.
     targets: BTreeSet<&'a Address>,
+    /// The local addresses that have forwarded the message to `targets`.
     aliases: BTreeSet<&'a Address>,
     fetched_by: BTreeSet<AccountId>,
     removed_from: BTreeSet<AccountId>,
@@ -64,6 +69,7 @@ impl<'a> Summary<'a> {
         if let Some(author) = event.details().and_then(|details| details.author.as_ref()) {
             self.row.author = Some(author.canonical().to_string());
         }
+
         match &event.kind {
             EventKind::Accepted(accepted) => {
                 self.row.from = bare(&accepted.reverse_path.to_string());
@@ -72,9 +78,9 @@ impl<'a> Summary<'a> {
                 }
             }
             EventKind::Refused(refused) => self.add_refusal(refused),
-            EventKind::Sent(of) => self.add_attempt(of, MessageOutcome::Sent),
-            EventKind::Deferred(of) => self.add_attempt(of, MessageOutcome::Waiting),
-            EventKind::Failed(of) => self.add_attempt(of, MessageOutcome::Failed),
+            EventKind::Sent(attempt) => self.add_attempt(attempt, MessageOutcome::Sent),
+            EventKind::Deferred(attempt) => self.add_attempt(attempt, MessageOutcome::Waiting),
+            EventKind::Failed(attempt) => self.add_attempt(attempt, MessageOutcome::Failed),
             EventKind::Retrieved { of, .. } => self.fetched_by.extend([of.account]),
             EventKind::Removed { account, .. } => self.removed_from.extend([account]),
             EventKind::Notified(notice) if notice.is_vacation && Some(notice.report) == id => {
@@ -86,42 +92,38 @@ impl<'a> Summary<'a> {
     }
 
     fn add_accepted(&mut self, recipient: &ResolvedRecipient) {
-        let (named, accounts) = (recipient.named.as_ref(), &recipient.accounts);
-        let name = named.map_or_else(|| "postmaster".to_owned(), Address::to_string);
+        let address = recipient.named.as_ref();
+        let name = address.map_or_else(|| "postmaster".to_owned(), Address::to_string);
         self.row.to.push(name.clone());
-        let outcome = match accounts[..] {
-            [] if named.is_some_and(|named| self.aliases.contains(named)) => return,
+
+        let has_fetched = |account| self.fetched_by.contains(account);
+        let has_removed_unread =
+            |account| self.removed_from.contains(account) && !has_fetched(account);
+        let outcome = match &recipient.accounts[..] {
+            // An address that only forwards has no outcome; each of its targets has one.
+            [] if address.is_some_and(|address| self.aliases.contains(address)) => return,
             [] => MessageOutcome::Accepted,
-            _ if accounts.iter().all(|one| self.fetched_by.contains(one)) => {
-                MessageOutcome::Fetched
-            }
-            _ if accounts
-                .iter()
-                .all(|one| self.removed_from.contains(one) && !self.fetched_by.contains(one)) =>
-            {
-                MessageOutcome::Removed
-            }
+            accounts if accounts.iter().all(has_fetched) => MessageOutcome::Fetched,
+            accounts if accounts.iter().all(has_removed_unread) => MessageOutcome::Removed,
             _ => MessageOutcome::Delivered,
         };
         self.results.entry(Some(name)).or_insert((outcome, None));
     }
 
-    fn add_refusal(&mut self, refused: &'a RefusedCommand) {
-        if let Some(sender) = &refused.reverse_path {
+    fn add_refusal(&mut self, refusal: &'a RefusedCommand) {
+        if let Some(sender) = &refusal.reverse_path {
             self.row.from = bare(&sender.to_string());
         }
-        let outcome = if refused.reply.starts_with('4') {
+
+        let outcome = if refusal.reply.starts_with('4') {
             MessageOutcome::Deferred
         } else {
             MessageOutcome::Rejected
         };
-        let result = (outcome, Some(refused.reply.as_str()));
-        for name in refused
-            .recipient
-            .iter()
-            .chain(&refused.recipients)
-            .map(Address::to_string)
-        {
+        let result = (outcome, Some(refusal.reply.as_str()));
+
+        for recipient in refusal.recipient.iter().chain(&refusal.recipients) {
+            let name = recipient.to_string();
             self.results.remove(&None);
             self.results.entry(Some(name.clone())).or_insert_with(|| {
                 self.row.to.push(name);
@@ -133,12 +135,13 @@ impl<'a> Summary<'a> {
         }
     }
 
-    fn add_attempt(&mut self, of: &'a RemoteAttempt, outcome: MessageOutcome) {
-        let original = of.original_sender.as_ref().map(Address::to_string);
-        self.row.from = original.unwrap_or_else(|| bare(&of.reverse_path.to_string()));
-        self.aliases.extend(&of.alias);
-        let reply = (outcome != MessageOutcome::Sent).then_some(of.reply.as_str());
-        for target in &of.recipients {
+    fn add_attempt(&mut self, attempt: &'a RemoteAttempt, outcome: MessageOutcome) {
+        let original = attempt.original_sender.as_ref().map(Address::to_string);
+        self.row.from = original.unwrap_or_else(|| bare(&attempt.reverse_path.to_string()));
+        self.aliases.extend(&attempt.alias);
+
+        let reply = (outcome != MessageOutcome::Sent).then_some(attempt.reply.as_str());
+        for target in &attempt.recipients {
             // The first attempt may have ended before the acceptance was recorded.
             if self.targets.insert(target) {
                 self.results

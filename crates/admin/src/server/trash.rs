@@ -1,5 +1,7 @@
 //! `/v1/trash` and the trash of each mailbox: messages that their owners have removed.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
@@ -40,15 +42,28 @@ async fn set(api: Api, call: Call<(), Json<NewTrashSetting>>) -> ApiResult<()> {
         let text = format!("expected 0 to {MAX_TRASH_DAYS}, got {days}");
         return Err(Problem::invalid("days", text));
     }
+
     Ok(api.administration.set_trash_days(days).await?)
 }
 
 async fn list(api: Api, call: Call<Address, Query<TrashPage>>) -> ApiResult<List<TrashedMessage>> {
     let after = call.input.after.as_deref().map(read_position).transpose()?;
     let (names, limit) = page_size(call.input.headers.as_deref(), call.input.limit)?;
-    let (trash, names) = (&api.administration, names.unwrap_or_default());
-    let page = trash.trashed_messages(&call.at, after, limit, &names);
-    let shown = |(entry, headers): (TrashEntry, _)| TrashedMessage {
+    let names = names.unwrap_or_default();
+
+    let page = api
+        .administration
+        .trashed_messages(&call.at, after, limit, &names)
+        .await?;
+    let messages = page
+        .into_iter()
+        .map(|(entry, headers)| trashed_message(&entry, headers))
+        .collect();
+    Ok(List(messages))
+}
+
+fn trashed_message(entry: &TrashEntry, headers: BTreeMap<String, String>) -> TrashedMessage {
+    TrashedMessage {
         id: entry.key.id.to_string(),
         octets: entry.message.size,
         came_at: entry.key.id.minted_at().as_secs(),
@@ -56,15 +71,17 @@ async fn list(api: Api, call: Call<Address, Query<TrashPage>>) -> ApiResult<List
         kept_until: entry.times.kept_until.as_secs(),
         headers,
         position: format!("{}.{}", entry.key.bucket, entry.key.id),
-    };
-    Ok(List(page.await?.into_iter().map(shown).collect()))
+    }
 }
 
 fn read_position(text: &str) -> ApiResult<TrashKey> {
-    let wrong = || Problem::invalid("after", "expected the position of a message");
-    let (bucket, id) = text.split_once('.').ok_or_else(wrong)?;
-    let (bucket, id) = (field("after", bucket)?, field("after", id)?);
-    Ok(TrashKey { bucket, id })
+    let (bucket, id) = text
+        .split_once('.')
+        .ok_or_else(|| Problem::invalid("after", "expected the position of a message"))?;
+    Ok(TrashKey {
+        bucket: field("after", bucket)?,
+        id: field("after", id)?,
+    })
 }
 
 async fn restore(
@@ -75,18 +92,22 @@ async fn restore(
     if request.ids.is_empty() == request.since.is_none() {
         return Err(Problem::invalid("since", "expected either this or ids"));
     }
+
+    // A dry run comes first, to learn how much disk space the copies need.
     let ids = request.ids.iter().map(|text| field("ids", text));
-    let mut wanted = TrashRestore {
+    let mut options = TrashRestore {
         ids: ids.collect::<ApiResult<_>>()?,
         since: UnixTime::from_secs(request.since.unwrap_or_default()),
         is_dry_run: true,
     };
-    let mut report = api.importer.restore_trash(&call.at, &wanted).await?;
+    let mut report = api.importer.restore_trash(&call.at, &options).await?;
+
     if !request.dry_run {
         check_room(&api, report.octets)?;
-        wanted.is_dry_run = false;
-        report = api.importer.restore_trash(&call.at, &wanted).await?;
+        options.is_dry_run = false;
+        report = api.importer.restore_trash(&call.at, &options).await?;
     }
+
     Ok(Json(TrashRestored {
         restored: report.restored,
         octets: report.octets,
@@ -102,37 +123,43 @@ fn check_room(api: &Api, octets: u64) -> ApiResult<()> {
     if api.is_in_cluster() || free.is_none_or(|free| octets <= free / 2) {
         return Ok(());
     }
+
     let text = "the copies would take more than half of the free disk; restore fewer messages";
     Err(Problem::new(StatusCode::CONFLICT, text))
 }
 
 async fn empty(api: Api, call: Call<Address, Json<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
-    let deleted = api
+    let filter = read_filter(&call.input)?;
+    let usage = api
         .administration
-        .empty_trash(Some(&call.at), selected(&call.input)?);
-    Ok(Json(deleted.await?.into()))
+        .empty_trash(Some(&call.at), filter)
+        .await?;
+    Ok(Json(usage.into()))
 }
 
 async fn empty_all(api: Api, call: Call<(), Json<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
-    let deleted = api.administration.empty_trash(None, selected(&call.input)?);
-    let deleted = deleted.await?;
+    let filter = read_filter(&call.input)?;
+    let usage = api.administration.empty_trash(None, filter).await?;
     survey::recount_now(&api);
-    Ok(Json(deleted.into()))
+    Ok(Json(usage.into()))
 }
 
 async fn size(api: Api, call: Call<Address, Query<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
-    let counted = api
+    let filter = read_filter(&call.input)?;
+    let usage = api
         .administration
-        .trash_usage(Some(&call.at), selected(&call.input)?);
-    Ok(Json(counted.await?.into()))
+        .trash_usage(Some(&call.at), filter)
+        .await?;
+    Ok(Json(usage.into()))
 }
 
 async fn size_of_all(api: Api, call: Call<(), Query<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
-    let counted = api.administration.trash_usage(None, selected(&call.input)?);
-    Ok(Json(counted.await?.into()))
+    let filter = read_filter(&call.input)?;
+    let usage = api.administration.trash_usage(None, filter).await?;
+    Ok(Json(usage.into()))
 }
 
-fn selected(filter: &TrashFilter) -> ApiResult<Purge<'static>> {
+fn read_filter(filter: &TrashFilter) -> ApiResult<Purge<'static>> {
     match (&filter.id, filter.before) {
         (None, None) => Ok(Purge::All),
         (None, Some(time)) => Ok(Purge::RemovedBefore(UnixTime::from_secs(time))),

@@ -45,7 +45,6 @@ const HELD_WORDS: [&str; 2] = [
 /// The items that a login may see, the worst first.
 pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     let visible = &by.rights.domain_access;
-    let may = |scope| by.rights.scopes.contains(&scope);
     let is_of_server = *visible == DomainAccess::All;
     let mut list = Attention {
         api,
@@ -53,6 +52,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
         survey_age: SurveyAge::Missing,
         items: Vec::new(),
     };
+
     let mut checks = Vec::new();
     let mut flow = mail_flow::of_nodes(api, &[]);
     // Each read would only wait for its timeout.
@@ -68,52 +68,21 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
         list.survey_age = survey::refresh(api).await;
         let reports = node_reports::of_other_nodes(api).await;
         flow = mail_flow::of_nodes(api, reports.as_deref().unwrap_or_default());
-        if is_of_server && may(Scope::ServiceRead) {
-            checks.push(("The nodes", reports.clone().map(|all| list.nodes(all))));
-            checks.push(("The jobs", list.jobs().await));
-        }
-        if is_of_server && may(Scope::QueueRead) {
-            checks.push(("The queue", list.queue().await));
-        }
-        if !is_of_server && may(Scope::QueueRead) {
-            checks.push(("The queue", list.own_queue().await));
-        }
-        if may(Scope::QueueRead) {
-            checks.push(("Accounts that may not send", list.held_senders().await));
-        }
-        if may(Scope::LimitsRead) {
-            checks.push(("Blocked logins", list.blocked_accounts(reports).await));
-        }
-        if may(Scope::AccountsRead) {
-            checks.push(("The mailboxes", list.mailboxes().await));
-        }
-        if may(Scope::DomainsRead) {
-            checks.push(("The postmasters", list.postmasters().await));
-            checks.push(("The DNS records", list.dns_records().await));
-        }
-        if may(Scope::AdminsRead) {
-            checks.push(("The second factors", list.second_factors(by).await));
-        }
+        checks = list.run_checks(by, reports).await;
     }
-    if is_of_server && may(Scope::ServiceRead) {
+
+    if is_of_server && by.rights.scopes.contains(&Scope::ServiceRead) {
         list.items.extend(mail_flow::items(api, &flow));
         list.process();
         name_trash(api, &mut list.items);
     }
-    for (what, checked) in checks {
-        if let Err(problem) = checked {
-            // The reason may name accounts of other domains.
-            let why = if is_of_server {
-                format!(": {}", problem.detail)
-            } else {
-                String::new()
-            };
-            list.add(
-                Kind::NotChecked,
-                format!("{what} could not be checked{why}."),
-            );
+
+    for (subject, result) in checks {
+        if let Err(problem) = result {
+            list.add_failed_check(subject, &problem.detail);
         }
     }
+
     list.items.sort_by_key(|item| (item.urgency, item.kind));
     list.items
 }
@@ -201,6 +170,56 @@ struct Attention<'a> {
 }
 
 impl Attention<'_> {
+    /// Runs the checks that read the store, as far as the login may see their items. Returns the
+    /// subject and the result of each check.
+    async fn run_checks(
+        &mut self,
+        by: &Principal,
+        reports: ApiResult<Vec<NodeReport>>,
+    ) -> Vec<(&'static str, ApiResult<()>)> {
+        let may = |scope| by.rights.scopes.contains(&scope);
+        let is_of_server = *self.visible == DomainAccess::All;
+
+        let mut checks = Vec::new();
+        if is_of_server && may(Scope::ServiceRead) {
+            checks.push(("The nodes", reports.clone().map(|all| self.nodes(all))));
+            checks.push(("The jobs", self.jobs().await));
+        }
+        if may(Scope::QueueRead) {
+            let queue = if is_of_server {
+                self.queue().await
+            } else {
+                self.own_queue().await
+            };
+            checks.push(("The queue", queue));
+            checks.push(("Accounts that may not send", self.held_senders().await));
+        }
+        if may(Scope::LimitsRead) {
+            checks.push(("Blocked logins", self.blocked_accounts(reports).await));
+        }
+        if may(Scope::AccountsRead) {
+            checks.push(("The mailboxes", self.mailboxes().await));
+        }
+        if may(Scope::DomainsRead) {
+            checks.push(("The postmasters", self.postmasters().await));
+            checks.push(("The DNS records", self.dns_records().await));
+        }
+        if may(Scope::AdminsRead) {
+            checks.push(("The second factors", self.second_factors(by).await));
+        }
+        checks
+    }
+
+    fn add_failed_check(&mut self, subject: &str, reason: &str) {
+        // The reason may name accounts of other domains.
+        let sentence = if *self.visible == DomainAccess::All {
+            format!("{subject} could not be checked: {reason}.")
+        } else {
+            format!("{subject} could not be checked.")
+        };
+        self.add(Kind::NotChecked, sentence);
+    }
+
     fn add(&mut self, kind: Kind, sentence: String) {
         self.items.push(item(kind, sentence));
     }

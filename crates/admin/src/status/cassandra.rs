@@ -13,55 +13,65 @@ use crate::server::Api;
 /// A disk needs attention this many percentage points before mail stops.
 const WARNING_MARGIN: u64 = 10;
 
-/// The advised threshold, for nodes that have none.
+/// The recommended limit of disk usage, for Cassandra nodes that have no limit set.
 const DEFAULT_LIMIT_PERCENT: u64 = 80;
 
-/// A clock is wrong from this many seconds on. NTP keeps it far closer.
+/// A clock that is off by this many seconds counts as wrong. NTP keeps clocks far closer.
 const WRONG_CLOCK_SECONDS: i64 = 10;
 
 const FREE_SPACE: &str = "Run cassmail-cassandra reclaim there, which frees the space of removed \
     mail. If that is not enough, clear its snapshots, or add nodes.";
 
-/// Asks all Cassandra nodes. Returns the time until that is due again, which grows with their
-/// number, since each node of cassmail asks each of them.
+/// Queries all Cassandra nodes, and returns the delay until the next measurement. The delay grows
+/// with the cluster, since each node of cassmail queries each Cassandra node.
 pub(super) async fn measure(api: &Api) -> Duration {
-    let mut new = api.store_control.condition().await.unwrap_or_default();
+    let mut condition = api.store_control.condition().await.unwrap_or_default();
+
+    // Without a new answer about repairs or clocks, the previous answer stays.
     let mut last = api.monitoring.status.cassandra.lock();
-    new.is_repair_overdue = new.is_repair_overdue.or(last.is_repair_overdue.take());
-    if new.clocks.is_empty() {
-        new.clocks = std::mem::take(&mut last.clocks);
+    condition.is_repair_overdue = condition
+        .is_repair_overdue
+        .or(last.is_repair_overdue.take());
+    if condition.clocks.is_empty() {
+        condition.clocks = std::mem::take(&mut last.clocks);
     }
-    *last = new;
-    let (metrics, disk) = (&api.monitoring.metrics, last.fullest_disk());
+    *last = condition;
+
+    let metrics = &api.monitoring.metrics;
+    let disk = last.fullest_disk();
     let gauge = |figure: Option<u64>| figure.unwrap_or(0).try_into().unwrap_or(i64::MAX);
     metrics
         .store_fullest_disk_bytes
-        .set(gauge(disk.as_ref().map(|it| it.used_bytes)));
+        .set(gauge(disk.as_ref().map(|disk| disk.used_bytes)));
     metrics
         .store_fullest_disk_percent
-        .set(gauge(disk.and_then(|it| it.used_percent)));
+        .set(gauge(disk.and_then(|disk| disk.used_percent)));
     metrics
         .store_repair_overdue
         .set((last.is_repair_overdue == Some(Ok(true))).into());
+
     Duration::from_secs((10 * last.clocks.len() as u64).clamp(30, 600))
 }
 
 impl CassandraCondition {
     pub(crate) fn fullest_disk(&self) -> Option<DiskInfo> {
-        let disks = self.disks.iter();
-        disks
-            .max_by_key(|it| (it.used_percent, it.used_bytes))
+        self.disks
+            .iter()
+            .max_by_key(|disk| (disk.used_percent, disk.used_bytes))
             .cloned()
     }
 
-    /// The seconds to add to the clock of this process to get that of most Cassandra nodes; zero
-    /// unless it is wrong.
+    /// The seconds by which the median clock of the Cassandra nodes is ahead of this process. Zero
+    /// if the difference is below [`WRONG_CLOCK_SECONDS`].
     pub(super) fn clock_error(&self) -> i64 {
-        let mut clocks: Vec<_> = self.clocks.values().copied().collect();
-        // Of two Cassandra nodes that disagree, the one that agrees with this process is right.
-        clocks.extend(clocks.len().is_multiple_of(2).then_some(0));
-        clocks.sort_unstable();
-        let median = clocks[clocks.len() / 2];
+        let mut offsets: Vec<_> = self.clocks.values().copied().collect();
+        // With an even number of Cassandra nodes, the clock of this process breaks the tie.
+        if offsets.len().is_multiple_of(2) {
+            offsets.push(0);
+        }
+        offsets.sort_unstable();
+
+        let median = offsets[offsets.len() / 2];
         if median.abs() < WRONG_CLOCK_SECONDS {
             0
         } else {
@@ -71,7 +81,7 @@ impl CassandraCondition {
 }
 
 impl DiskInfo {
-    /// Whether mail is deferred soon, or already.
+    /// Whether the disk is near or above the limit at which mail is deferred.
     pub(crate) fn is_filling(&self) -> bool {
         let limit = self.limit_percent.unwrap_or(DEFAULT_LIMIT_PERCENT);
         self.used_percent >= Some(limit.saturating_sub(WARNING_MARGIN))
@@ -81,7 +91,7 @@ impl DiskInfo {
 /// Why new mail is deferred in a cluster with these full nodes.
 pub(super) fn deferral_item(full_nodes: &[String]) -> AttentionItem {
     let full = "the disk is full on the Cassandra";
-    let (why, remedy) = match full_nodes {
+    let (reason, remedy) = match full_nodes {
         [] => (
             "an administrator has deferred it".to_owned(),
             "Run cassmail store defer off.",
@@ -90,44 +100,57 @@ pub(super) fn deferral_item(full_nodes: &[String]) -> AttentionItem {
         nodes => (format!("{full} nodes {}", nodes.join(", ")), FREE_SPACE),
     };
     with_remedy(
-        item(Kind::StorageFull, format!("No mail is accepted: {why}.")),
+        item(Kind::StorageFull, format!("No mail is accepted: {reason}.")),
         remedy,
     )
 }
 
-/// The items about disks, repairs and clocks. `reports` are those of all nodes of cassmail.
+/// The items about disks, repairs and clocks. `reports` has the reports of all nodes of cassmail.
 pub(super) fn items(api: &Api, reports: &[NodeReport]) -> Vec<AttentionItem> {
-    let last = api.monitoring.status.cassandra.lock();
-    let disks = last.disks.iter().filter(|disk| disk.is_filling());
-    let names: Vec<_> = disks.map(|disk| &disk.node).collect();
+    let condition = api.monitoring.status.cassandra.lock();
+    let items = [
+        disk_item(&condition),
+        clock_item(&condition, reports),
+        repair_item(&condition),
+    ];
+    items.into_iter().flatten().collect()
+}
+
+fn disk_item(condition: &CassandraCondition) -> Option<AttentionItem> {
+    let names: Vec<_> = condition
+        .disks
+        .iter()
+        .filter(|disk| disk.is_filling())
+        .map(|disk| &disk.node)
+        .collect();
+
     let words = [
         "Cassandra node has little disk space left",
         "Cassandra nodes have little disk space left",
     ];
-    let disks = named_item(Kind::FillingDisks, words, &names, names.len() as u64);
+    let item = named_item(Kind::FillingDisks, words, &names, names.len() as u64)?;
+    Some(with_remedy(item, FREE_SPACE))
+}
 
-    let error = last.clock_error();
-    let wrong = last
+fn clock_item(condition: &CassandraCondition, reports: &[NodeReport]) -> Option<AttentionItem> {
+    let own_error = condition.clock_error();
+    let cassandra_nodes = condition
         .clocks
         .iter()
-        .filter(|(_, it)| (**it - error).abs() >= WRONG_CLOCK_SECONDS);
-    let own = reports
+        .filter(|(_, offset)| (**offset - own_error).abs() >= WRONG_CLOCK_SECONDS)
+        .map(|(node, _)| node);
+    let cassmail_nodes = reports
         .iter()
-        .filter(|it| it.has_wrong_clock)
-        .map(|it| &it.name);
-    let names: Vec<_> = own.chain(wrong.map(|(node, _)| node)).collect();
+        .filter(|report| report.has_wrong_clock)
+        .map(|report| &report.name);
+    let names: Vec<_> = cassmail_nodes.chain(cassandra_nodes).collect();
+
     let words = [
         "node has another time than most Cassandra nodes",
         "nodes have another time than most Cassandra nodes",
     ];
-    let clocks = named_item(Kind::WrongClocks, words, &names, names.len() as u64);
-
-    let items = [
-        disks.map(|it| with_remedy(it, FREE_SPACE)),
-        clocks.map(|it| with_remedy(it, "Synchronize all clocks with NTP.")),
-        repair_item(&last),
-    ];
-    items.into_iter().flatten().collect()
+    let item = named_item(Kind::WrongClocks, words, &names, names.len() as u64)?;
+    Some(with_remedy(item, "Synchronize all clocks with NTP."))
 }
 
 fn repair_item(condition: &CassandraCondition) -> Option<AttentionItem> {
@@ -141,7 +164,7 @@ fn repair_item(condition: &CassandraCondition) -> Option<AttentionItem> {
         Err(grant) => (
             Kind::NotChecked,
             "The repairs of Cassandra could not be checked.",
-            &**grant,
+            grant.as_str(),
         ),
     };
     Some(with_remedy(item(kind, sentence.to_owned()), remedy))

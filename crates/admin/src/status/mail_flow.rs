@@ -1,5 +1,6 @@
 //! Whether mail flows: what is known to stop it, and what has happened to recent mail.
 
+use cassmail_service::administration::mail::MailQueue;
 use cassmail_store::Health;
 use cassmail_telemetry::{Flow, FlowVerdict, QueueState};
 
@@ -11,7 +12,7 @@ use crate::api::status::{
 };
 use crate::server::Api;
 
-/// The flow on this node and on others. A failure on one of them counts most.
+/// The combined flow of this node and the others. A direction fails if it fails on any node.
 pub(crate) fn of_nodes(api: &Api, others: &[NodeReport]) -> MailFlow {
     let judge = |own: &Flow, pick: fn(&MailFlow) -> &FlowInfo| {
         let (state, reason) = match own.verdict(api.now()) {
@@ -19,16 +20,17 @@ pub(crate) fn of_nodes(api: &Api, others: &[NodeReport]) -> MailFlow {
             FlowVerdict::Working => (FlowState::Working, None),
             FlowVerdict::Failing(reason) => (FlowState::Failing, Some(reason)),
         };
-        let others = others
+        others
             .iter()
             .filter(|report| !report.is_silent(api))
             .map(|report| {
                 let FlowInfo { state, reason } = pick(&report.flow).clone();
                 let reason = reason.map(|reason| format!("{reason} (node {})", report.name));
                 FlowInfo { state, reason }
-            });
-        others.fold(FlowInfo { state, reason }, Ord::max)
+            })
+            .fold(FlowInfo { state, reason }, Ord::max)
     };
+
     let metrics = &api.monitoring.metrics;
     MailFlow {
         receiving: judge(&metrics.receiving, |flow| &flow.receiving),
@@ -45,6 +47,7 @@ pub(crate) fn headline(api: &Api, flow: &MailFlow) -> (String, Option<Urgency>) 
         .queue_entries
         .of(QueueState::Waiting)
         .get();
+
     match items(api, flow).into_iter().next() {
         _ if api.server.is_none() => ("The server is not running.".to_owned(), Some(Urgency::Now)),
         Some(worst) => (worst.sentence, Some(worst.urgency)),
@@ -62,41 +65,17 @@ pub(crate) fn headline(api: &Api, flow: &MailFlow) -> (String, Option<Urgency>) 
 
 /// What keeps mail from flowing, the worst first. The store is not asked.
 pub(super) fn items(api: &Api, flow: &MailFlow) -> Vec<AttentionItem> {
-    let mut items = Vec::new();
-    match api.monitoring.store.health() {
-        Health::Healthy => {}
-        Health::Full => items.push(match api.store_control.topology() {
-            Some(topology) => cassandra::deferral_item(&topology.full_nodes),
-            None => item(
-                Kind::StorageFull,
-                "No mail is accepted: the disk is full.".to_owned(),
-            ),
-        }),
-        Health::Degraded(how) => {
-            items.push(item(
-                Kind::StorageDegraded,
-                format!("The storage is degraded: {how}."),
-            ));
-        }
-        Health::Unreachable(why) | Health::Poisoned(why) => {
-            items.push(item(
-                Kind::StorageAway,
-                format!("No mail is accepted or fetched: {why}."),
-            ));
-        }
-    }
+    let mut items = Vec::from_iter(storage_item(api));
+
     if api.monitoring.metrics.outbound_unreachable.get() != 0 {
         let text = "No mail is sent: no other server can be reached on port 25.";
         items.push(item(Kind::OutboundUnreachable, text.to_owned()));
     }
-    if api
-        .queue
-        .as_ref()
-        .is_some_and(cassmail_service::administration::mail::MailQueue::holds_all_mail)
-    {
+    if api.queue.as_ref().is_some_and(MailQueue::holds_all_mail) {
         let text = "No mail is sent to other servers: outbound.mode is hold.";
         items.push(item(Kind::OutboundHeld, text.to_owned()));
     }
+
     for (direction, kind, sentence) in [
         (
             &flow.receiving,
@@ -114,11 +93,36 @@ pub(super) fn items(api: &Api, flow: &MailFlow) -> Vec<AttentionItem> {
             "Users cannot fetch their mail.",
         ),
     ] {
-        items.extend(direction.reason.as_ref().map(|reason| AttentionItem {
-            remedy: Some(format!("Last failure: {reason}")),
-            ..item(kind, sentence.to_owned())
-        }));
+        if let Some(reason) = &direction.reason {
+            items.push(AttentionItem {
+                remedy: Some(format!("Last failure: {reason}")),
+                ..item(kind, sentence.to_owned())
+            });
+        }
     }
+
     items.sort_by_key(|item| item.kind);
     items
+}
+
+/// What is wrong with the store; `None` if it is healthy.
+fn storage_item(api: &Api) -> Option<AttentionItem> {
+    match api.monitoring.store.health() {
+        Health::Healthy => None,
+        Health::Full => Some(match api.store_control.topology() {
+            Some(topology) => cassandra::deferral_item(&topology.full_nodes),
+            None => item(
+                Kind::StorageFull,
+                "No mail is accepted: the disk is full.".to_owned(),
+            ),
+        }),
+        Health::Degraded(reason) => Some(item(
+            Kind::StorageDegraded,
+            format!("The storage is degraded: {reason}."),
+        )),
+        Health::Unreachable(reason) | Health::Poisoned(reason) => Some(item(
+            Kind::StorageAway,
+            format!("No mail is accepted or fetched: {reason}."),
+        )),
+    }
 }

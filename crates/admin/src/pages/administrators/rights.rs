@@ -44,13 +44,38 @@ pub(super) fn with_rights<'a>(
         (None, "") => "read-only",
         (None, _) => "domain-admin",
     };
-    let roles = own
-        .roles
+
+    let roles = role_choices(own, chosen);
+    let reach = reach_choices(own, present, domain);
+    let extras = extra_choices(own, present);
+    let scopes = scope_choices(own, present);
+
+    let mut form = form
+        .one_of("role", "Role", &roles)
+        .one_of("reach", "Domains", &reach);
+    if !extras.is_empty() {
+        form = form.any_of("extras", "Extra permissions", &extras);
+    }
+    form.any_of("scopes", "Permissions of the role Custom", &scopes)
+        .folded("scopes", "Single permissions", chosen == CUSTOM)
+}
+
+fn role_choices(own: &CallerInfo, chosen: &str) -> Vec<Choice> {
+    own.roles
         .iter()
-        .filter(|role| role.may_grant || role.name == CUSTOM);
-    let roles = roles.map(|role| {
-        Choice::new(&role.name, &role.title, role.name == chosen).hint(sentence(&role.meaning))
-    });
+        .filter(|role| role.may_grant || role.name == CUSTOM)
+        .map(|role| {
+            Choice::new(&role.name, &role.title, role.name == chosen).hint(sentence(&role.meaning))
+        })
+        .collect()
+}
+
+/// The choice between all domains and a list of domains.
+fn reach_choices(
+    own: &CallerInfo,
+    present: Option<&AdministratorInfo>,
+    domain: &str,
+) -> [Choice; 2] {
     let domains = match present {
         Some(present) => present.domains.as_ref().map(|names| names.join(", ")),
         None => (!domain.is_empty()).then(|| domain.to_owned()),
@@ -60,57 +85,55 @@ pub(super) fn with_rights<'a>(
     } else {
         "All of yours"
     };
-    let reach = [
+
+    [
         Choice::new("all", all, domains.is_none()),
         Choice::new("some", "Only these:", domains.is_some()).with_text(
             "domains",
             "Domains, separated by commas",
             domains.as_deref().unwrap_or_default(),
         ),
-    ];
-    let has = |list: fn(&AdministratorInfo) -> &Vec<String>, name: &String| {
-        present.is_some_and(|present| present.role != "full" && list(present).contains(name))
-    };
-    let extras = own.all_extras.iter().filter(|extra| extra.may_grant);
-    let extras: Vec<_> = extras
-        .map(|extra| {
-            Choice::new(
-                &extra.name,
-                sentence(&extra.meaning),
-                has(|one| &one.extras, &extra.name),
-            )
-        })
-        .collect();
-    let scopes = own
-        .all_scopes
+    ]
+}
+
+fn extra_choices(own: &CallerInfo, present: Option<&AdministratorInfo>) -> Vec<Choice> {
+    own.all_extras
         .iter()
-        .filter(|one| own.scopes.contains(&one.scope));
-    // What an extra includes is ticked there alone, so that one tick less revokes it.
-    let ticked = Extra::ALL
+        .filter(|extra| extra.may_grant)
+        .map(|extra| {
+            let is_chosen = is_extra_ticked(present, &extra.name);
+            Choice::new(&extra.name, sentence(&extra.meaning), is_chosen)
+        })
+        .collect()
+}
+
+/// The role `full` includes all extras, so none of them is ticked.
+fn is_extra_ticked(present: Option<&AdministratorInfo>, name: &str) -> bool {
+    present
+        .is_some_and(|login| login.role != "full" && login.extras.iter().any(|extra| extra == name))
+}
+
+/// The single permissions of the role Custom.
+fn scope_choices(own: &CallerInfo, present: Option<&AdministratorInfo>) -> Vec<Choice> {
+    // The permissions of a ticked extra stay unticked, so that unticking the extra revokes them.
+    let scopes_of_extras: Vec<_> = Extra::ALL
         .into_iter()
-        .filter(|extra| has(|one| &one.extras, &extra.name().to_owned()));
-    let included: Vec<_> = ticked
+        .filter(|extra| is_extra_ticked(present, extra.name()))
         .flat_map(Extra::scopes)
         .map(|scope| scope.name())
         .collect();
-    let scopes = scopes.map(|one| {
-        let is_chosen = chosen == CUSTOM
-            && has(|one| &one.scopes, &one.scope)
-            && !included.contains(&one.scope.as_str());
-        Choice::new(&one.scope, sentence(&one.meaning), is_chosen).hint(&one.scope)
-    });
-    let mut form = form
-        .one_of("role", "Role", &roles.collect::<Vec<_>>())
-        .one_of("reach", "Domains", &reach);
-    if !extras.is_empty() {
-        form = form.any_of("extras", "Extra permissions", &extras);
-    }
-    form.any_of(
-        "scopes",
-        "Permissions of the role Custom",
-        &scopes.collect::<Vec<_>>(),
-    )
-    .folded("scopes", "Single permissions", chosen == CUSTOM)
+    let custom_login = present.filter(|login| login.role == CUSTOM);
+
+    own.all_scopes
+        .iter()
+        .filter(|permission| own.scopes.contains(&permission.scope))
+        .map(|permission| {
+            let name = &permission.scope;
+            let is_chosen = custom_login.is_some_and(|login| login.scopes.contains(name))
+                && !scopes_of_extras.contains(&name.as_str());
+            Choice::new(name, sentence(&permission.meaning), is_chosen).hint(name)
+        })
+        .collect()
 }
 
 pub(super) fn rights_sent(form: &Typed) -> Result<RequestedRights, Problem> {

@@ -14,6 +14,7 @@ pub(super) fn table(user: &PageUser, messages: &[MessageRow]) -> Markup {
         Column::text("To").labelled(),
     ];
     let mut table = Table::new("Messages, the newest first", columns);
+
     for message in messages {
         let time = user.time(message.at / 1_000_000);
         table.row([
@@ -24,6 +25,7 @@ pub(super) fn table(user: &PageUser, messages: &[MessageRow]) -> Markup {
         ]);
         table.detail(details(message));
     }
+
     html! { (table) }
 }
 
@@ -41,12 +43,12 @@ fn words(outcome: MessageOutcome) -> &'static str {
     }
 }
 
-/// The worst outcome, which leads to the events.
+/// The worst outcome, as a link to the events of the message.
 fn outcome(user: &PageUser, message: &MessageRow) -> Markup {
     let worst = message
         .outcomes
         .first()
-        .map_or(MessageOutcome::Accepted, |one| one.outcome);
+        .map_or(MessageOutcome::Accepted, |group| group.outcome);
     let is_trouble = worst < MessageOutcome::Accepted;
     let text = match words(worst) {
         text if is_trouble && message.outcomes.len() > 1 => {
@@ -54,6 +56,7 @@ fn outcome(user: &PageUser, message: &MessageRow) -> Markup {
         }
         text => text.to_owned(),
     };
+
     html! {
         span.whole.trouble[is_trouble] {
             @if let Some(id) = &message.id { (user.message(id, &text)) } @else { (text) }
@@ -62,7 +65,7 @@ fn outcome(user: &PageUser, message: &MessageRow) -> Markup {
     }
 }
 
-/// An author is not proved, so the name keeps its A-labels, and leads nowhere.
+/// The author may be forged, so the address keeps its A-labels (`xn--`) and is not a link.
 fn author(message: &MessageRow) -> Markup {
     html! {
         @match message.author.as_deref().unwrap_or(&message.from) {
@@ -73,18 +76,19 @@ fn author(message: &MessageRow) -> Markup {
     }
 }
 
-fn names(all: &[String]) -> Markup {
-    let shown = all
+fn names(addresses: &[String]) -> Markup {
+    let names = addresses
         .iter()
-        .map(|name| html! { bdi { (shortened(&readable_name(name))) } });
-    joined(shown, all.len())
+        .map(|address| html! { bdi { (shortened(&readable_name(address))) } });
+    joined(names, addresses.len())
 }
 
-/// The replies, and whom each outcome is about unless the row says that.
+/// The reply for each outcome, with its recipients if they differ from the column "To".
 fn details(message: &MessageRow) -> Markup {
     html! {
         @for group in &message.outcomes {
-            @let is_forward = group.recipients.first().is_some_and(|one| !message.to.contains(one));
+            @let recipient = group.recipients.first();
+            @let is_forward = recipient.is_some_and(|address| !message.to.contains(address));
             @let needs_names = message.outcomes.len() > 1 || is_forward;
             @if needs_names || group.reply.is_some() {
                 div {
