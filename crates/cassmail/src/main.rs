@@ -38,37 +38,13 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> Outcome {
-    let mut target = cli.target;
-    target.check()?;
-    // Without `--config`, `serve` uses the defaults, as containers need; the systemd unit names the
-    // file.
-    if !matches!(
-        cli.command,
-        Command::Serve(_) | Command::Setup(_) | Command::Sendmail(_)
-    ) {
-        let is_named = target.config.is_some() || target.data.is_some();
-        target = target.or_installed();
-        if !is_named && cli.command.uses_target() {
-            settings::mention_store_here(&target);
-        }
-    }
-    let target = &target;
+    let target = &resolve_target(cli.target, &cli.command)?;
+
     match cli.command {
         Command::Setup(args) => commands::setup::run(target, &args),
         Command::Serve(how) => cassmail_server::serve(target, how),
-        Command::Config(command) => commands::config::run(target, command, || {
-            call(
-                target,
-                commands::server::certificate,
-                cli::CertificateCommand::Reload,
-            )
-        }),
-        Command::Domain(command @ cli::DomainCommand::Add { .. }) => {
-            connect::with_client_of_new(&runtime()?, target, async |client| {
-                directory::domain(client, command).await
-            })
-        }
-        Command::Domain(command) => call(target, directory::domain, command),
+        Command::Config(command) => run_config(target, command),
+        Command::Domain(command) => run_domain(target, command),
         Command::Account(command) => {
             directory::check(&command)?;
             call(target, directory::account, command)
@@ -76,26 +52,8 @@ fn run(cli: Cli) -> Outcome {
         Command::Alias(command) => call(target, directory::alias, command),
         Command::Ldap(command) => call(target, commands::ldap::run, command),
         Command::Search(args) => call(target, directory::search, args),
-        Command::Mailbox(command) => {
-            if matches!(command, cli::MailboxCommand::Import(_)) {
-                lower_priority(IMPORT_NICENESS);
-            }
-            connect::with_client_and_settings(&runtime()?, target, async |client, settings| {
-                commands::mailbox::run(client, settings, command).await
-            })
-        }
-        Command::Admin(cli::AdminCommand::Roles) => {
-            administrators::roles();
-            Ok(())
-        }
-        Command::Admin(cli::AdminCommand::Scopes) => {
-            administrators::scopes();
-            Ok(())
-        }
-        Command::Admin(command) => {
-            administrators::check(&command)?;
-            call(target, administrators::admin, command)
-        }
+        Command::Mailbox(command) => run_mailbox(target, command),
+        Command::Admin(command) => run_admin(target, command),
         Command::Trash(command) => call(target, commands::trash::run, command),
         Command::Token(command) => call(target, administrators::token, command),
         Command::Audit(args) => call(target, administrators::audit, args),
@@ -144,6 +102,72 @@ fn run(cli: Cli) -> Outcome {
             Ok(())
         }
     }
+}
+
+/// Checks `--config` and `--data`. Without them, most commands use the installed configuration.
+fn resolve_target(target: Target, command: &Command) -> Outcome<Target> {
+    target.check()?;
+
+    // Without `--config`, `serve` uses the defaults, as containers need; the systemd unit names the
+    // file.
+    if matches!(
+        command,
+        Command::Serve(_) | Command::Setup(_) | Command::Sendmail(_)
+    ) {
+        return Ok(target);
+    }
+
+    let is_named = target.config.is_some() || target.data.is_some();
+    let target = target.or_installed();
+    if !is_named && command.uses_target() {
+        settings::mention_store_here(&target);
+    }
+    Ok(target)
+}
+
+fn run_config(target: &Target, command: cli::ConfigCommand) -> Outcome {
+    let reload = || {
+        call(
+            target,
+            commands::server::certificate,
+            cli::CertificateCommand::Reload,
+        )
+    };
+    commands::config::run(target, command, reload)
+}
+
+/// Runs a `domain` command. Only `domain add` creates a missing data folder.
+fn run_domain(target: &Target, command: cli::DomainCommand) -> Outcome {
+    if matches!(command, cli::DomainCommand::Add { .. }) {
+        connect::with_client_of_new(&runtime()?, target, async |client| {
+            directory::domain(client, command).await
+        })
+    } else {
+        call(target, directory::domain, command)
+    }
+}
+
+fn run_mailbox(target: &Target, command: cli::MailboxCommand) -> Outcome {
+    if matches!(command, cli::MailboxCommand::Import(_)) {
+        lower_priority(IMPORT_NICENESS);
+    }
+
+    connect::with_client_and_settings(&runtime()?, target, async |client, settings| {
+        commands::mailbox::run(client, settings, command).await
+    })
+}
+
+/// Runs an `admin` command. The lists of roles and permissions need no store.
+fn run_admin(target: &Target, command: cli::AdminCommand) -> Outcome {
+    match command {
+        cli::AdminCommand::Roles => administrators::roles(),
+        cli::AdminCommand::Scopes => administrators::scopes(),
+        command => {
+            administrators::check(&command)?;
+            call(target, administrators::admin, command)?;
+        }
+    }
+    Ok(())
 }
 
 /// Runs a command that is a client of the admin API.

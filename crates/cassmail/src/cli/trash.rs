@@ -29,11 +29,11 @@ pub(crate) enum TrashCommand {
         /// The IDs of the messages
         #[arg(value_name = "ID", required_unless_present = "since")]
         ids: Vec<String>,
-        /// All that were removed since TIME: a date in UTC (2026-11-27), a time
+        /// All messages that were removed since TIME: a date in UTC (2026-11-27), a time
         /// (2026-11-27T08:00:00Z) or an age (2h, 3d)
         #[arg(long, value_name = "TIME", conflicts_with = "ids")]
         since: Option<String>,
-        /// Only count them
+        /// Only count the messages
         #[arg(long)]
         dry_run: bool,
     },
@@ -43,10 +43,10 @@ pub(crate) enum TrashCommand {
         /// The address of the account
         #[arg(group = "whose")]
         address: Option<String>,
-        /// Of all accounts
+        /// Empty the trash of all accounts
         #[arg(long, group = "whose")]
         all: bool,
-        /// Only those that were removed before TIME: a date in UTC, a time or an age
+        /// Only messages that were removed before TIME: a date in UTC, a time or an age
         #[arg(long, value_name = "TIME")]
         before: Option<String>,
         /// Only the message with this ID

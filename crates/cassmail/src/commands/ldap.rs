@@ -21,8 +21,8 @@ pub(crate) async fn run(client: &Client, command: LdapCommand) -> Outcome {
         } => {
             let password = password_stdin
                 .then(|| PasswordSource::StandardInput.read())
-                .transpose()?;
-            let password = password.map(|password| password.expose().to_owned());
+                .transpose()?
+                .map(|password| password.expose().to_owned());
             check(client, Json(LdapQuestion { address, password })).await
         }
         LdapCommand::Import {
@@ -35,15 +35,17 @@ pub(crate) async fn run(client: &Client, command: LdapCommand) -> Outcome {
 
 async fn check(client: &Client, question: Json<LdapQuestion>) -> Outcome {
     let answers = call(client, &CHECK, [], &question).await?;
-    for one in &answers {
+
+    for answer in &answers {
         let results = [
-            prefixed("ok\tfound ", one.found.as_ref()),
-            prefixed("refused\t", one.refused.as_ref()),
-            prefixed("failed\t", one.failed.as_ref()),
+            prefixed("ok\tfound ", answer.found.as_ref()),
+            prefixed("refused\t", answer.refused.as_ref()),
+            prefixed("failed\t", answer.failed.as_ref()),
         ];
-        print::data(format!("{}\t{}", one.url, results.concat()));
+        print::data(format!("{}\t{}", answer.url, results.concat()));
     }
-    if answers.iter().all(|one| one.found.is_some()) {
+
+    if answers.iter().all(|answer| answer.found.is_some()) {
         return Ok(());
     }
     Err(Failure::failed(anyhow!(
@@ -54,6 +56,7 @@ async fn check(client: &Client, question: Json<LdapQuestion>) -> Outcome {
 
 async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Outcome {
     let report = call(client, &IMPORT, [domain], &options).await?;
+
     let accounts = |number: usize| print::count(number as u64, "account", "accounts");
     let would = only_if(options.check, "would be ");
     print::data(format!(
@@ -62,28 +65,30 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         report.converted.len(),
         report.unchanged
     ));
-    for (what, addresses) in [
+
+    for (label, addresses) in [
         (&*format!("{would}converted"), &report.converted),
         ("keeps its local password", &report.local),
         ("no longer in LDAP", &report.missing),
     ] {
         for address in addresses {
-            print::data(format!("{what}: {address}"));
+            print::data(format!("{label}: {address}"));
         }
     }
-    for (what, notes) in [("skipped", &report.skipped), ("failed", &report.failed)] {
+    for (label, notes) in [("skipped", &report.skipped), ("failed", &report.failed)] {
         for note in notes {
-            print::data(format!("{what}: {}: {}", note.address, note.reason));
+            print::data(format!("{label}: {}: {}", note.address, note.reason));
         }
     }
+
     match report.failed.len() {
         0 if report.unchanged == 0 && !report.missing.is_empty() => Err(Failure::failed(anyhow!(
             "none of the earlier users was found; check base and filter of [[login.ldap]]"
         ))),
         0 => Ok(()),
-        failed => Err(Failure::failed(anyhow!(
+        failures => Err(Failure::failed(anyhow!(
             "{} cannot be imported",
-            accounts(failed)
+            accounts(failures)
         ))),
     }
 }

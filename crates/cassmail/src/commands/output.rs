@@ -1,4 +1,4 @@
-//! Prints lists and JSON, and writes the parts of lines that many commands have.
+//! Prints lists and JSON, and formats the values that many commands print.
 
 use std::fmt::Display;
 
@@ -24,9 +24,9 @@ pub(super) fn print_list<T>(list: &[ApiAnswer<T>], json: bool, line: impl Fn(&T)
     }
 }
 
-/// The word of the API for a case of an enum; "unknown" for one that only a later version has.
-pub(super) fn word(case: impl Serialize) -> String {
-    let word = serde_json::to_value(case).unwrap_or_default();
+/// The API's name for an enum variant; "unknown" for a variant that only a later version has.
+pub(super) fn word(variant: impl Serialize) -> String {
+    let word = serde_json::to_value(variant).unwrap_or_default();
     word.as_str().unwrap_or("unknown").to_owned()
 }
 

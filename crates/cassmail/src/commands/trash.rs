@@ -1,4 +1,4 @@
-//! `trash`: turns it on, lists it, restores from it, and empties it.
+//! `trash`: turns the trash on, lists it, restores from it, and empties it.
 
 use anyhow::anyhow;
 use axum::Json;
@@ -21,17 +21,7 @@ use crate::cli::TrashCommand;
 /// Runs a `trash` command.
 pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
     match command {
-        TrashCommand::Set { days } => {
-            call(client, &trash::SET, [], &Json(NewTrashSetting { days })).await?;
-            print::remark(match days {
-                0 => "the trash is off; what it has stays until its day".to_owned(),
-                _ => format!(
-                    "mail that is removed from now on is kept for {}",
-                    print::count(days.into(), "day", "days")
-                ),
-            });
-            Ok(())
-        }
+        TrashCommand::Set { days } => set_days(client, days).await,
         TrashCommand::List {
             address,
             headers,
@@ -44,16 +34,12 @@ pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
             dry_run,
         } => {
             let since = seconds("since", since.as_deref())?;
-            restore(
-                client,
-                &address,
-                Json(TrashRestoreRequest {
-                    ids,
-                    since,
-                    dry_run,
-                }),
-            )
-            .await
+            let request = Json(TrashRestoreRequest {
+                ids,
+                since,
+                dry_run,
+            });
+            restore(client, &address, request).await
         }
         TrashCommand::Empty {
             address,
@@ -68,62 +54,90 @@ pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
     }
 }
 
+async fn set_days(client: &Client, days: u16) -> Outcome {
+    call(client, &trash::SET, [], &Json(NewTrashSetting { days })).await?;
+
+    print::remark(match days {
+        0 => "the trash is off; what it has stays until its day".to_owned(),
+        _ => format!(
+            "mail that is removed from now on is kept for {}",
+            print::count(days.into(), "day", "days")
+        ),
+    });
+    Ok(())
+}
+
 async fn list(client: &Client, address: &str, headers: Option<String>, json: bool) -> Outcome {
-    let names = headers.clone().unwrap_or_default().to_ascii_lowercase();
-    let limit = headers
-        .as_ref()
-        .map_or(PAGE_SIZE, |_| PAGE_SIZE_WITH_HEADERS);
-    let mut range = Query(TrashPage {
+    let header_names = headers.clone().unwrap_or_default().to_ascii_lowercase();
+    let limit = if headers.is_some() {
+        PAGE_SIZE_WITH_HEADERS
+    } else {
+        PAGE_SIZE
+    };
+    let mut query = Query(TrashPage {
         after: None,
         limit: Some(limit),
         headers,
     });
+
     loop {
-        let page = call(client, &trash::LIST, [address], &range).await?;
+        let page = call(client, &trash::LIST, [address], &query).await?;
         for message in &page {
             if json {
                 print::data(&message.json);
             } else {
-                print::data(line(message, &names));
+                print::data(line(message, &header_names));
             }
         }
+
+        // Only a full page can be followed by another.
         let Some(last) = page.get(limit - 1) else {
             return Ok(());
         };
-        range.after = Some(last.position.clone());
+        query.after = Some(last.position.clone());
     }
 }
 
-fn line(message: &TrashedMessage, names: &str) -> String {
-    let (id, size) = (&message.id, size(message.octets));
-    let (removed, kept) = (moment(message.removed_at), day(message.kept_until));
+fn line(message: &TrashedMessage, header_names: &str) -> String {
     let field = |name: &str| message.headers.get(name.trim()).map_or("", String::as_str);
-    let names = names.split_terminator(',');
-    let fields: String = names.flat_map(|name| ["\t", field(name)]).collect();
-    format!("{id}\t{size}\tremoved {removed} UTC\tkept until {kept}{fields}")
+    let fields: String = header_names
+        .split_terminator(',')
+        .flat_map(|name| ["\t", field(name)])
+        .collect();
+
+    format!(
+        "{}\t{}\tremoved {} UTC\tkept until {}{fields}",
+        message.id,
+        size(message.octets),
+        moment(message.removed_at),
+        day(message.kept_until)
+    )
 }
 
 async fn restore(client: &Client, address: &str, request: Json<TrashRestoreRequest>) -> Outcome {
-    let done = call(client, &trash::RESTORE, [address], &request).await?;
+    let report = call(client, &trash::RESTORE, [address], &request).await?;
+
     print::data(format!(
         "{} {}restored as new mail{}",
-        print::count(done.restored, "message", "messages"),
+        print::count(report.restored, "message", "messages"),
         only_if(request.dry_run, "would be "),
         only_if(
-            done.present > 0,
-            &format!(", {} here already", done.present)
+            report.present > 0,
+            &format!(", {} here already", report.present)
         ),
     ));
     if request.dry_run {
-        print::remark(format!("the copies need {}", size(done.octets)));
+        print::remark(format!("the copies need {}", size(report.octets)));
     }
-    for id in &done.gone {
+
+    for id in &report.gone {
         print::remark(format!("message {id} is no longer in the trash"));
     }
-    for id in &done.damaged {
+    for id in &report.damaged {
         print::remark(format!("message {id} is damaged"));
     }
-    match done.gone.len() + done.damaged.len() {
+
+    match report.gone.len() + report.damaged.len() {
         0 => Ok(()),
         number => Err(Failure::failed(anyhow!(
             "{} not restored",
@@ -134,38 +148,41 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
 
 async fn empty(client: &Client, address: Option<&str>, filter: TrashFilter, yes: bool) -> Outcome {
     if !yes && can_ask() {
-        let asked = Query(filter.clone());
-        let found = match address {
-            Some(address) => call(client, &trash::SIZE, [address], &asked).await?,
-            None => call(client, &trash::SIZE_OF_ALL, [], &asked).await?,
+        let query = Query(filter.clone());
+        let usage = match address {
+            Some(address) => call(client, &trash::SIZE, [address], &query).await?,
+            None => call(client, &trash::SIZE_OF_ALL, [], &query).await?,
         };
-        let whose = address.unwrap_or("all accounts");
-        confirm_removal(&format!("{} from the trash of {whose}", amount(*found)))?;
+        let owner = address.unwrap_or("all accounts");
+        confirm_removal(&format!("{} from the trash of {owner}", amount(*usage)))?;
     }
-    let deleted = match address {
+
+    let usage = match address {
         Some(address) => call(client, &trash::EMPTY, [address], &Json(filter)).await?,
         None => call(client, &trash::EMPTY_ALL, [], &Json(filter)).await?,
     };
-    print::data(format!("{} deleted", amount(*deleted)));
+    print::data(format!("{} deleted", amount(*usage)));
     Ok(())
 }
 
-/// Such as "2 messages (58.8 KiB)".
+/// Formats the size of a trash, such as "2 messages (58.8 KiB)".
 pub(super) fn amount(trash: TrashSize) -> String {
     let messages = print::count(trash.messages, "message", "messages");
     format!("{messages} ({})", size(trash.octets))
 }
 
-/// What the question before the removal of an account, or of several, has to add. An older server
-/// has no trash, and refuses the calls.
+/// The words about the trash in the confirmation before an account is removed; `None` stands for
+/// several accounts. Errors are ignored, since an older server has no trash and refuses the calls.
 pub(super) async fn trash_clause(client: &Client, address: Option<&str>) -> String {
     let Some(address) = address else {
         let setting = call(client, &trash::SHOW, [], &()).await;
-        return only_if(setting.is_ok_and(|it| it.days > 0), " and their trash").to_owned();
+        let is_on = setting.is_ok_and(|setting| setting.days > 0);
+        return only_if(is_on, " and their trash").to_owned();
     };
-    let all = Query(TrashFilter::default());
-    match call(client, &trash::SIZE, [address], &all).await {
-        Ok(found) if found.messages > 0 => format!(", and its trash with {},", amount(*found)),
+
+    let query = Query(TrashFilter::default());
+    match call(client, &trash::SIZE, [address], &query).await {
+        Ok(usage) if usage.messages > 0 => format!(", and its trash with {},", amount(*usage)),
         _ => String::new(),
     }
 }

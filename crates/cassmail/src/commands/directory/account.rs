@@ -23,7 +23,7 @@ use crate::commands::confirm::{can_ask, confirm_removal};
 use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
 use crate::commands::output::{only_if, prefixed, print_json, print_list};
-use crate::commands::password::PasswordSource;
+use crate::commands::password::{PasswordSource, warn_if_short};
 use crate::commands::trash::trash_clause;
 use crate::commands::{account_export, import, quota, retention};
 
@@ -55,22 +55,9 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
         AccountCommand::Add {
             address,
             password_stdin,
-        } => {
-            let password = PasswordSource::of(password_stdin).read()?;
-            let new = Json(NewAccount {
-                address,
-                password: Some(clear_password(&password)?.to_owned()),
-                password_hash: None,
-                state: None,
-                quota: None,
-                awaits_import: false,
-                logins_disabled: false,
-            });
-            call(client, &accounts::ADD, [], &new).await?;
-            crate::commands::password::warn_if_short(client, &password).await;
-        }
-        AccountCommand::Show { address, json } => show::account(client, &address, json).await?,
-        AccountCommand::Bulk(command) => bulk::run(client, command).await?,
+        } => add_account(client, address, PasswordSource::of(password_stdin)).await,
+        AccountCommand::Show { address, json } => show::account(client, &address, json).await,
+        AccountCommand::Bulk(command) => bulk::run(client, command).await,
         AccountCommand::List {
             domain,
             filter,
@@ -83,94 +70,51 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 usage,
                 json,
             };
-            list_accounts(client, domain, filter, listing).await?;
+            list_accounts(client, domain, filter, listing).await
         }
         AccountCommand::Password {
             address,
             ldap: true,
             ..
-        } => {
-            let new = Json(PasswordSourceChange {
-                ldap: true,
-                password: None,
-            });
-            call(client, &SET_SOURCE, [&address], &new).await?;
-            print_changed_password(client, &address).await;
-        }
+        } => use_ldap_password(client, &address).await,
         AccountCommand::Password {
             address,
             password_stdin,
             local,
             ..
-        } => {
-            let password = PasswordSource::of(password_stdin).read()?;
-            let clear = Some(clear_password(&password)?.to_owned());
-            if local {
-                let new = Json(PasswordSourceChange {
-                    ldap: false,
-                    password: clear,
-                });
-                call(client, &SET_SOURCE, [&address], &new).await?;
-            } else {
-                let new = Json(PasswordChange {
-                    password: clear,
-                    password_hash: None,
-                });
-                call(client, &accounts::SET_PASSWORD, [&address], &new).await?;
-            }
-            print_changed_password(client, &address).await;
-            crate::commands::password::warn_if_short(client, &password).await;
-        }
-        AccountCommand::Rename { old, new } => {
-            let to = Json(Renaming { to: new });
-            let renamed = call(client, &accounts::RENAME, [&old], &to).await?;
-            print::remark(format!(
-                "{old} still receives mail, and mail programs can still log in with it"
-            ));
-            if renamed.ldap {
-                print::remark(format!(
-                    "warning: logins need the new address in LDAP; try: cassmail ldap check {}",
-                    renamed.address
-                ));
-            }
-        }
-        AccountCommand::Disable { address } => {
-            set_state(client, &address, AccountState::Disabled).await?;
-            warnings::of_disabled(client, &address).await;
-        }
+        } => set_password(client, &address, PasswordSource::of(password_stdin), local).await,
+        AccountCommand::Rename { old, new } => rename_account(client, &old, new).await,
+        AccountCommand::Disable { address } => disable_account(client, &address).await,
         AccountCommand::Enable { address } => {
-            set_state(client, &address, AccountState::Enabled).await?;
+            set_state(client, &address, AccountState::Enabled).await
         }
         AccountCommand::Set {
             address,
             retention,
             logins,
             marked,
-        } => set_account(client, &address, &retention, logins, marked).await?,
-        AccountCommand::Forward(args) => forward::run(client, args).await?,
-        AccountCommand::Vacation(args) => vacation::run(client, args).await?,
+        } => set_account(client, &address, &retention, logins, marked).await,
+        AccountCommand::Forward(args) => forward::run(client, args).await,
+        AccountCommand::Vacation(args) => vacation::run(client, args).await,
         AccountCommand::SendingLimits { address, limits } => {
-            let (set, show) = (&limits_api::SET_OF_ACCOUNT, &limits_api::SHOW_OF_ACCOUNT);
-            sending_limits::run(client, set, show, &address, limits).await?;
+            sending_limits::run(
+                client,
+                &limits_api::SET_OF_ACCOUNT,
+                &limits_api::SHOW_OF_ACCOUNT,
+                &address,
+                limits,
+            )
+            .await
         }
-        AccountCommand::Quota(command) => quota::of_account(client, command).await?,
-        AccountCommand::Remove { address, yes } => {
-            if !yes && can_ask() {
-                let mailbox = call(client, &mailboxes::SHOW, [&address], &()).await?;
-                let messages = print::count(mailbox.messages, "message", "messages");
-                let trash = trash_clause(client, Some(&address)).await;
-                confirm_removal(&format!("{address} and {messages}{trash}"))?;
-            }
-            call(client, &accounts::REMOVE, [&address], &()).await?;
-            warnings::of_removed(client, &address).await;
-        }
-        AccountCommand::AppPassword(command) => app_password(client, command).await?,
+        AccountCommand::Quota(command) => quota::of_account(client, command).await,
+        AccountCommand::Remove { address, yes } => remove_account(client, &address, yes).await,
+        AccountCommand::AppPassword(command) => app_password(client, command).await,
         AccountCommand::Senders {
             address,
             add,
             remove,
             json,
-        } => show_senders(client, &address, SendersChange { add, remove }, json).await?,
+        } => show_senders(client, &address, SendersChange { add, remove }, json).await,
         AccountCommand::Copies {
             address,
             to,
@@ -178,17 +122,9 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
             remove,
             json,
         } => {
-            if let Some(deputy) = remove {
-                call(client, &copies::REMOVE, [&address, &deputy], &()).await?;
-            }
-            if let Some(to) = to {
-                let new = Json(NewCopy { to, until });
-                call(client, &copies::ADD, [&address], &new).await?;
-            }
-            let list = call(client, &copies::LIST, [&address], &()).await?;
-            print_list(&list, json, |copy| {
-                copy.to.clone() + &prefixed("\tuntil ", copy.until.as_ref())
-            });
+            let add = to.map(|to| NewCopy { to, until });
+            change_deputies(client, &address, add, remove).await?;
+            list_deputies(client, &address, json).await
         }
         AccountCommand::Import {
             file,
@@ -203,12 +139,127 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
                 is_check,
                 awaits_import,
             };
-            import::import(client, &file, &options).await?;
+            import::import(client, &file, &options).await
         }
         AccountCommand::Export { file, domain } => {
-            account_export::export(client, &file, domain).await?;
+            account_export::export(client, &file, domain).await
         }
     }
+}
+
+async fn add_account(client: &Client, address: String, source: PasswordSource) -> Outcome {
+    let password = source.read()?;
+
+    let account = Json(NewAccount {
+        address,
+        password: Some(clear_password(&password)?.to_owned()),
+        password_hash: None,
+        state: None,
+        quota: None,
+        awaits_import: false,
+        logins_disabled: false,
+    });
+    call(client, &accounts::ADD, [], &account).await?;
+
+    warn_if_short(client, &password).await;
+    Ok(())
+}
+
+async fn use_ldap_password(client: &Client, address: &str) -> Outcome {
+    let change = Json(PasswordSourceChange {
+        ldap: true,
+        password: None,
+    });
+    call(client, &SET_SOURCE, [address], &change).await?;
+
+    print_changed_password(client, address).await;
+    Ok(())
+}
+
+/// Sets a local password. With `leaves_ldap`, it takes the place of the account's LDAP password.
+async fn set_password(
+    client: &Client,
+    address: &str,
+    source: PasswordSource,
+    leaves_ldap: bool,
+) -> Outcome {
+    let secret = source.read()?;
+    let password = Some(clear_password(&secret)?.to_owned());
+
+    if leaves_ldap {
+        let change = Json(PasswordSourceChange {
+            ldap: false,
+            password,
+        });
+        call(client, &SET_SOURCE, [address], &change).await?;
+    } else {
+        let change = Json(PasswordChange {
+            password,
+            password_hash: None,
+        });
+        call(client, &accounts::SET_PASSWORD, [address], &change).await?;
+    }
+
+    print_changed_password(client, address).await;
+    warn_if_short(client, &secret).await;
+    Ok(())
+}
+
+async fn rename_account(client: &Client, old: &str, new: String) -> Outcome {
+    let renaming = Json(Renaming { to: new });
+    let account = call(client, &accounts::RENAME, [old], &renaming).await?;
+
+    print::remark(format!(
+        "{old} still receives mail, and mail programs can still log in with it"
+    ));
+    if account.ldap {
+        print::remark(format!(
+            "warning: logins need the new address in LDAP; try: cassmail ldap check {}",
+            account.address
+        ));
+    }
+    Ok(())
+}
+
+async fn disable_account(client: &Client, address: &str) -> Outcome {
+    set_state(client, address, AccountState::Disabled).await?;
+    warnings::of_disabled(client, address).await;
+    Ok(())
+}
+
+async fn remove_account(client: &Client, address: &str, is_confirmed: bool) -> Outcome {
+    if !is_confirmed && can_ask() {
+        let mailbox = call(client, &mailboxes::SHOW, [address], &()).await?;
+        let messages = print::count(mailbox.messages, "message", "messages");
+        let trash = trash_clause(client, Some(address)).await;
+        confirm_removal(&format!("{address} and {messages}{trash}"))?;
+    }
+
+    call(client, &accounts::REMOVE, [address], &()).await?;
+    warnings::of_removed(client, address).await;
+    Ok(())
+}
+
+async fn change_deputies(
+    client: &Client,
+    address: &str,
+    add: Option<NewCopy>,
+    remove: Option<String>,
+) -> Outcome {
+    if let Some(deputy) = remove {
+        call(client, &copies::REMOVE, [address, &deputy], &()).await?;
+    }
+    if let Some(deputy) = add {
+        call(client, &copies::ADD, [address], &Json(deputy)).await?;
+    }
+    Ok(())
+}
+
+async fn list_deputies(client: &Client, address: &str, json: bool) -> Outcome {
+    let deputies = call(client, &copies::LIST, [address], &()).await?;
+    print_list(&deputies, json, |deputy| {
+        deputy.to.clone() + &prefixed("\tuntil ", deputy.until.as_ref())
+    });
     Ok(())
 }
 

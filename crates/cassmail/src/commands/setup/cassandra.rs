@@ -40,7 +40,7 @@ const SALT_SECRET: &str = "salt-secret";
 /// With this many contact points, a start depends on no single node.
 const MAX_CONTACT_POINTS: usize = 3;
 
-/// A cluster in which nothing has to be fixed.
+/// A Cassandra cluster that has passed all checks.
 pub(super) struct Cluster {
     /// The folder of the configuration.
     folder: PathBuf,
@@ -51,17 +51,20 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Checks the cluster of a node, and prints all its problems.
+    /// Checks the cluster to which `host` belongs, and prints all its problems.
     pub(super) fn examine(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Self> {
         let runtime = runtime()?;
         let options = runtime.block_on(log_in(host, args, folder))?;
-        let checked = runtime.block_on(check_readiness(&options, Replication(Vec::new())));
+        let readiness = runtime
+            .block_on(check_readiness(&options, Replication(Vec::new())))
+            .map_err(open_failure)?;
         let mut cluster = Self {
             folder: folder.to_owned(),
-            readiness: checked.map_err(open_failure)?,
+            readiness,
             options,
             domains: Vec::new(),
         };
+
         let Readiness {
             findings,
             obstacles,
@@ -69,11 +72,12 @@ impl Cluster {
         } = cluster.readiness.clone();
         let (mut problems, warnings): (Vec<_>, Vec<_>) = findings
             .into_iter()
-            .partition(|it| it.state == State::Failed);
+            .partition(|finding| finding.state == State::Failed);
         print_findings(&warnings);
+
         if obstacles.is_empty() {
             match runtime.block_on(cluster.read_keyspace()) {
-                Ok(secrets) => problems.extend(secrets),
+                Ok(secret_problems) => problems.extend(secret_problems),
                 Err(failure) => {
                     print_findings(&problems);
                     return Err(failure);
@@ -84,6 +88,7 @@ impl Cluster {
         if !problems.is_empty() {
             return Err(refuse(&problems));
         }
+
         print::remark(format!(
             "Cassandra: data center {} with {}; keyspace {} with the replicas {}",
             cluster.options.data_center,
@@ -105,7 +110,8 @@ impl Cluster {
         !self.domains.is_empty()
     }
 
-    /// Finds out whether other servers use the keyspace; returns what this one lacks to join them.
+    /// Reads the domains if other servers use the keyspace. Returns the problems with the secrets
+    /// that this server needs to join them.
     async fn read_keyspace(&mut self) -> Outcome<Vec<Finding>> {
         let options = Options {
             commit_log: CommitLog::MayBePeriodic,
@@ -115,25 +121,28 @@ impl Cluster {
             Err(OpenError::NoSchema { .. }) => return Ok(Vec::new()),
             opened => opened.map_err(open_failure)?,
         };
-        let read = tokio::try_join!(
+
+        let (addresses, domains, is_moving) = tokio::try_join!(
             store.records(None, 1),
             store.list_records::<DomainEntry>(),
             is_marked(&store)
-        );
-        let (addresses, domains, is_moving) = read.map_err(Failure::unavailable)?;
+        )
+        .map_err(Failure::unavailable)?;
         if is_moving {
             return Err(Failure::failed(anyhow!(
                 "mail is being moved into this keyspace; run setup after: cassmail copy --pass last"
             )));
         }
-        // Without addresses it is new, or its setup was interrupted.
+        // Without addresses the keyspace is new, or its setup was interrupted.
         if addresses.is_empty() {
             return Ok(Vec::new());
         }
+
         self.domains = domains.into_iter().map(|domain| domain.name).collect();
         self.check_secrets(&store).await
     }
 
+    /// Returns a finding for each secret file that is missing, or differs from the other servers.
     async fn check_secrets(&self, store: &Cassandra) -> Outcome<Vec<Finding>> {
         let mut problems = Vec::new();
         for (name, setting) in [
@@ -141,18 +150,22 @@ impl Cluster {
             (SALT_SECRET, "login.salt_secret_file"),
         ] {
             let file = self.folder.join(name);
-            let mut found = "missing";
-            if file.exists() {
-                let is_same = is_shared_secret(store, setting, &secret_in(&file)?).await;
-                if is_same.map_err(Failure::unavailable)? != Some(false) {
+            let problem = if file.exists() {
+                let is_same = is_shared_secret(store, setting, &secret_in(&file)?)
+                    .await
+                    .map_err(Failure::unavailable)?;
+                if is_same != Some(false) {
                     continue;
                 }
-                found = "differs from that of the server that has started last";
-            }
+                "differs from that of the server that has started last"
+            } else {
+                "missing"
+            };
+
             problems.push(Finding {
                 state: State::Failed,
                 about: file.display().to_string(),
-                found: format!("{found}; all servers of a keyspace need the same"),
+                found: format!("{problem}; all servers of a keyspace need the same"),
                 remedy: Some(format!(
                     "copy it from another server, where {setting} names it; if that is not set, \
                      copy its configuration instead of running setup"
@@ -164,6 +177,25 @@ impl Cluster {
 
     /// Writes the secrets, so that only the service can read them, and creates the tables.
     pub(super) fn prepare(&self, user: ServiceUser) -> Outcome {
+        self.write_secrets(user)?;
+        if self.is_joined() {
+            return Ok(());
+        }
+
+        runtime()?
+            .block_on(init(&self.options, &self.readiness.replication))
+            .map_err(open_failure)?;
+
+        let folder = self.folder.display();
+        print::remark(format!(
+            "copy these secret files to each further server before its setup, and to your backup: \
+             {folder}/{STORE_SECRET} {folder}/{SALT_SECRET}"
+        ));
+        Ok(())
+    }
+
+    /// Restricts the permissions of the files that exist, and creates the missing secrets.
+    fn write_secrets(&self, user: ServiceUser) -> Outcome {
         for name in [
             STORE_SECRET,
             SALT_SECRET,
@@ -173,38 +205,33 @@ impl Cluster {
             KEY,
         ] {
             let file = self.folder.join(name);
-            let text = match (name, &self.options.login) {
-                _ if file.exists() => {
-                    user.restrict(&file)?;
-                    continue;
-                }
+            if file.exists() {
+                user.restrict(&file)?;
+                continue;
+            }
+
+            let secret = match (name, &self.options.login) {
                 (STORE_SECRET | SALT_SECRET, _) => draw_secret().map_err(Failure::software)?,
                 (PASSWORD, Some(login)) => login.password.clone(),
                 _ => continue,
             };
-            user.write(&file, 0o640, text.as_bytes())?;
+            user.write(&file, 0o640, secret.as_bytes())?;
         }
-        if self.is_joined() {
-            return Ok(());
-        }
-        let created = runtime()?.block_on(init(&self.options, &self.readiness.replication));
-        created.map_err(open_failure)?;
-        let folder = self.folder.display();
-        print::remark(format!(
-            "copy these secret files to each further server before its setup, and to your backup: \
-             {folder}/{STORE_SECRET} {folder}/{SALT_SECRET}"
-        ));
         Ok(())
     }
 
     /// The lines for `[login]`, followed by the tables of the store.
     pub(super) fn configuration(&self) -> String {
-        // A string of JSON is one of TOML, too.
+        // A JSON string is also a valid TOML string.
         let file = |name| json!(self.folder.join(name));
         let nodes = self.readiness.local_nodes.iter().take(MAX_CONTACT_POINTS);
-        // A name stays right when the addresses change.
-        let given = self.options.contact_points.iter();
-        let names = given.filter(|host| host.starts_with(char::is_alphabetic));
+        // A host name is kept, since it stays valid when the IP addresses change.
+        let names = self
+            .options
+            .contact_points
+            .iter()
+            .filter(|host| host.starts_with(char::is_alphabetic));
+
         let mut text = format!(
             "# This file and the next one must be the same on all servers.\n\
              salt_secret_file = {}\n\
@@ -223,6 +250,7 @@ impl Cluster {
             json!(self.options.data_center),
             json!(self.options.keyspace),
         );
+
         if let Some(login) = &self.options.login {
             let _ = writeln!(
                 text,
@@ -244,17 +272,23 @@ impl Cluster {
     }
 }
 
-/// The options with which the cluster answers. Asks for a password that is needed and in no file.
+/// Connects to the cluster, and returns the options that worked. Asks for the password if Cassandra
+/// requires a login and there is no password file.
 async fn log_in(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Options> {
     let clock = Arc::new(ProcessClock::system());
     let mut options = Options::new(vec![host.to_owned()], "", &*args.keyspace, clock);
-    let [authorities, certificate, key] = [AUTHORITY, CERTIFICATE, KEY].map(|it| folder.join(it));
+
+    let authorities = folder.join(AUTHORITY);
+    let certificate = folder.join(CERTIFICATE);
+    let key = folder.join(KEY);
     let own = (certificate.exists() || key.exists()).then_some((certificate, key));
     if authorities.exists() || own.is_some() {
-        let encryption = Encryption::from_files(&EncryptionFiles { authorities, own });
-        options.encryption = Some(encryption.map_err(Failure::configuration)?);
+        let encryption = Encryption::from_files(&EncryptionFiles { authorities, own })
+            .map_err(Failure::configuration)?;
+        options.encryption = Some(encryption);
     }
-    let failed = |error| {
+
+    let explain_failure = |error| {
         let folder = folder.display();
         print::remark(format!(
             "setup logs in as {}, with these files of {folder} if they exist: {PASSWORD}, \
@@ -263,36 +297,40 @@ async fn log_in(host: &str, args: &SetupArgs, folder: &Path) -> Outcome<Options>
         ));
         open_failure(error)
     };
+
+    // Try without a login first.
     match options.clone().located().await {
         Err(error) if error.needs_login() => {}
-        located => return located.map_err(failed),
+        result => return result.map_err(explain_failure),
     }
+
     let user = args.cassandra_user.clone();
     let password = password_of(&user, &folder.join(PASSWORD))?;
     options.login = Some(Login { user, password });
-    options.located().await.map_err(failed)
+    options.located().await.map_err(explain_failure)
 }
 
 fn password_of(user: &str, file: &Path) -> Outcome<String> {
     if file.exists() {
         return secret_in(file);
     }
+
     if PasswordSource::Terminal.check().is_err() {
         return Err(Failure::configuration(anyhow!(
             "Cassandra requires a login; write the password of the role {user} into {}",
             file.display()
         )));
     }
-    let typed = PasswordSource::Terminal.ask(&format!("password of the role {user}: "))?;
-    Ok(typed.expose().to_owned())
+    let password = PasswordSource::Terminal.ask(&format!("password of the role {user}: "))?;
+    Ok(password.expose().to_owned())
 }
 
-/// Reads a secret as the server will, but whatever its permissions are so far.
+/// Reads a secret as the server will, but does not check the permissions of the file.
 fn secret_in(file: &Path) -> Outcome<String> {
-    let failed = || format!("failed to read {}", file.display());
     let text = fs::read_to_string(file)
-        .with_context(failed)
+        .with_context(|| format!("failed to read {}", file.display()))
         .map_err(Failure::configuration)?;
+
     let line = text.strip_suffix('\n').unwrap_or(&text);
     Ok(line.strip_suffix('\r').unwrap_or(line).to_owned())
 }

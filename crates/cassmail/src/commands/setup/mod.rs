@@ -44,6 +44,7 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     check_preconditions(target, file)?;
     let user = ServiceUser::find()?;
     let source = PasswordSource::of(args.password_stdin);
+
     let folder = file.parent().unwrap_or(file);
     let examine = |host| Cluster::examine(host, args, folder);
     let cluster = args.cassandra.as_deref().map(examine).transpose()?;
@@ -51,6 +52,7 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     if !is_joining {
         source.check()?;
     }
+
     let defaults = cassmail_config::load(None, []).map_err(Failure::software)?;
     let listeners = defaults.settings.listeners;
     if !args.no_start {
@@ -59,25 +61,13 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     let mut authority = acme::of_options(args)?;
     print::remark(format!("clock: {}", machine::clock()));
 
-    let system = rustix::system::uname();
-    let system = system.nodename().to_str().unwrap_or_default();
-    let served = cluster.as_ref().map_or(&[][..], |it| &it.domains);
-    let server = questions::ask(system, &mut CommandLine::new(args, served))?;
-    if is_joining
-        && !served
-            .iter()
-            .any(|it| it.canonical() == server.domain.canonical())
-    {
-        return Err(Failure::usage(format!(
-            "the servers of this keyspace do not have the domain {}; name one of theirs, or \
-             another --keyspace",
-            server.domain
-        )));
-    }
+    let served_domains = cluster.as_ref().map_or(&[][..], |cluster| &cluster.domains);
+    let server = ask_for_server(args, served_domains)?;
     // Scripts name the domain, and are asked nothing more than they answer.
     if authority.is_none() && args.domain.is_none() && std::io::stdin().is_terminal() {
         authority = acme::offer(&server.hostname)?;
     }
+
     let setup = Setup {
         server,
         authority,
@@ -87,12 +77,7 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
         draft: file.with_extension("toml.new"),
     };
     setup.write_draft(&listeners)?;
-    let data = Path::new(configuration::DATA_FOLDER);
-    user.create_own_folder(data.parent().unwrap_or(data))?;
-    if let Some(cluster) = &setup.cluster {
-        cluster.prepare(user)?;
-        user.create_own_folder(data)?;
-    }
+    setup.prepare_store()?;
     if is_joining {
         print::remark(
             "this server joins the others; their accounts and passwords stay as they are",
@@ -102,6 +87,7 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     }
     setup.install_certificate()?;
     setup.finish_configuration()?;
+
     if args.no_start {
         print::remark("configured, but not started: systemctl enable --now cassmail");
     } else {
@@ -144,6 +130,26 @@ fn check_ports(listeners: &[Listener]) -> Outcome {
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     print::remark(format!("ports {}: free", ports.join(", ")));
     Ok(())
+}
+
+/// Asks for the domain, the host name and the first account. A server that joins others must name
+/// one of their `served_domains`.
+fn ask_for_server(args: &SetupArgs, served_domains: &[Domain]) -> Outcome<NewServer> {
+    let system = rustix::system::uname();
+    let machine_name = system.nodename().to_str().unwrap_or_default();
+    let server = questions::ask(machine_name, &mut CommandLine::new(args, served_domains))?;
+
+    let is_served = served_domains
+        .iter()
+        .any(|domain| domain.canonical() == server.domain.canonical());
+    if !served_domains.is_empty() && !is_served {
+        return Err(Failure::usage(format!(
+            "the servers of this keyspace do not have the domain {}; name one of theirs, or \
+             another --keyspace",
+            server.domain
+        )));
+    }
+    Ok(server)
 }
 
 /// Answers from options, else from the terminal. Without a terminal, defaults are taken.
@@ -258,6 +264,18 @@ impl Setup<'_> {
                 .map(|one| configuration::ordering(one, families)),
         );
         self.user.write(&self.draft, 0o644, text.as_bytes())
+    }
+
+    /// Creates the folders for the data; with Cassandra also the secrets and the tables.
+    fn prepare_store(&self) -> Outcome {
+        let data = Path::new(configuration::DATA_FOLDER);
+        self.user.create_own_folder(data.parent().unwrap_or(data))?;
+
+        if let Some(cluster) = &self.cluster {
+            cluster.prepare(self.user)?;
+            self.user.create_own_folder(data)?;
+        }
+        Ok(())
     }
 
     /// Adds the domain and the account. After a removal of the package, the store still has both:
