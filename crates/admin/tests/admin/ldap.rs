@@ -13,7 +13,7 @@ use crate::test_api::{FakeStoreControl, TestApi};
 const BOB: &str = "/v1/accounts/bob%40here.example";
 const IMPORT: &str = "/v1/domains/here.example/ldap/import";
 
-/// Has these addresses, and accepts each password.
+/// An LDAP server that has users with these addresses, and accepts any password.
 #[derive(Debug)]
 struct Users(Vec<String>);
 
@@ -27,7 +27,7 @@ impl LdapServer for Users {
     }
 
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
-        Box::pin(async { Ok(self.0.iter().map(|one| entry(one)).collect()) })
+        Box::pin(async { Ok(self.0.iter().map(|address| entry(address)).collect()) })
     }
 }
 
@@ -68,8 +68,10 @@ pub(crate) async fn with_ldap() -> TestApi {
 async fn who_only_resets_passwords_cannot_switch_an_account() {
     let api = with_ldap().await;
     let help_desk = api.token(json!({ "scopes": ["passwords:write"] })).await;
-    let (reset, switch) = (format!("{BOB}/password"), format!("{BOB}/password-source"));
+    let reset = format!("{BOB}/password");
+    let switch = format!("{BOB}/password-source");
     let local = json!({ "ldap": false, "password": "a long password" });
+
     api.as_(
         &help_desk,
         "PUT",
@@ -82,6 +84,7 @@ async fn who_only_resets_passwords_cannot_switch_an_account() {
         .await
         .problem(403);
     assert_eq!(api.get(BOB).await.json()["ldap"], true);
+
     assert_eq!(api.put(&switch, &local).await.status, 204);
     api.as_(&help_desk, "PUT", &reset, r#"{"password_hash":"{LDAP}"}"#)
         .await
@@ -94,6 +97,7 @@ async fn a_customer_searches_only_their_own_directory_and_tries_no_password() {
     api.domain("there.example").await;
     let own = api.token(json!({ "domains": ["here.example"] })).await;
     let other = api.token(json!({ "domains": ["there.example"] })).await;
+
     for (path, body) in [
         (IMPORT, "{}"),
         ("/v1/ldap/check", r#"{"address":"bob@here.example"}"#),
@@ -101,6 +105,7 @@ async fn a_customer_searches_only_their_own_directory_and_tries_no_password() {
         assert_eq!(api.as_(&own, "POST", path, body).await.status, 200);
         api.as_(&other, "POST", path, body).await.problem(403);
     }
+
     let guess = json!({ "address": "bob@here.example", "password": "of windows" });
     api.as_(&own, "POST", "/v1/ldap/check", &guess.to_string())
         .await
@@ -109,6 +114,7 @@ async fn a_customer_searches_only_their_own_directory_and_tries_no_password() {
         api.post("/v1/ldap/check", &guess).await.json()[0]["found"],
         "cn=bob"
     );
+
     let audit = api.get("/v1/audit").await.text;
     assert!(
         audit.contains("ldap/check") && !audit.contains("of windows"),
@@ -118,17 +124,19 @@ async fn a_customer_searches_only_their_own_directory_and_tries_no_password() {
 
 #[tokio::test]
 async fn the_audit_log_names_the_accounts_of_a_large_import() {
-    let all: Vec<_> = (0..2500).map(|n| format!("u{n:04}@here.example")).collect();
-    let api = with_users(all.clone()).await;
-    api.plain_accounts(all[1..].to_vec()).await;
+    let addresses: Vec<_> = (0..2500).map(|n| format!("u{n:04}@here.example")).collect();
+    let api = with_users(addresses.clone()).await;
+    api.plain_accounts(addresses[1..].to_vec()).await;
+
     for check in [true, false] {
         let options = json!({ "convert": true, "check": check });
         assert_eq!(
             api.post(IMPORT, &options).await.json()["converted"],
-            json!(all[1..])
+            json!(addresses[1..])
         );
     }
-    for address in [&all[1], &all[2499]] {
+
+    for address in [&addresses[1], &addresses[2499]] {
         let log = api
             .get(&format!("/v1/audit?resource={address}"))
             .await
@@ -140,15 +148,20 @@ async fn the_audit_log_names_the_accounts_of_a_large_import() {
 
 #[tokio::test]
 async fn the_audit_log_names_what_an_import_has_created_before_it_broke_off() {
-    let all: Vec<_> = (0..40).map(|n| format!("u{n}@here.example")).collect();
-    let api = with_users(all.clone()).await;
+    let addresses: Vec<_> = (0..40).map(|n| format!("u{n}@here.example")).collect();
+    let api = with_users(addresses.clone()).await;
     api.script.restart();
-    let gone = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
-    api.script.fail(At::Nth(Verb::CreateAccount, 12), gone);
+    let outage = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
+    api.script.fail(At::Nth(Verb::CreateAccount, 12), outage);
+
     api.post(IMPORT, &json!({})).await.problem(503);
+
     let log = api.get("/v1/audit?limit=100").await.text;
-    assert!(log.contains("from LDAP") && log.contains(&all[0]), "{log}");
-    for address in all {
+    assert!(
+        log.contains("from LDAP") && log.contains(&addresses[0]),
+        "{log}"
+    );
+    for address in addresses {
         let exists = api.get(&format!("/v1/accounts/{address}")).await.status == 200;
         assert_eq!(
             log.contains(&format!("created the account {address}\"")),

@@ -6,7 +6,7 @@ use cassmail_testbed::set_mode;
 
 use crate::run::ServerFolder;
 
-/// The check asks no server.
+/// Valid settings. No server needs to listen at the URL, since `config check` does not connect.
 const TABLE: &str = "[[login.ldap]]
 domains = ['clinic.example']
 urls = ['ldaps://127.0.0.1:9']
@@ -24,12 +24,14 @@ fn configured(tables: &str, password: &[u8]) -> ServerFolder {
     server
 }
 
+/// Asserts that `config check` fails with these words, and does not print the password, "trams".
 #[track_caller]
 fn assert_refused(server: &ServerFolder, words: &str) {
-    let checked = server.run(CHECK);
-    checked.error(78);
-    let has = |words| checked.stderr.contains(words);
-    assert!(has(words) && !has("trams"), "{words}: {checked:?}");
+    let result = server.run(CHECK);
+
+    result.error(78);
+    let has = |words| result.stderr.contains(words);
+    assert!(has(words) && !has("trams"), "{words}: {result:?}");
 }
 
 #[test]
@@ -64,12 +66,10 @@ fn a_wrong_setting_is_named() {
 #[test]
 fn a_password_file_of_any_editor_passes_with_a_warning_about_scram() {
     for password in ["trams", "trams\n", "trams\r\n\r\n", "\u{feff}trams\r\n"] {
-        let checked = configured(TABLE, password.as_bytes()).run(CHECK);
-        checked.done();
-        assert!(
-            checked.stderr.contains("SCRAM is not offered"),
-            "{checked:?}"
-        );
+        let result = configured(TABLE, password.as_bytes()).run(CHECK);
+
+        result.done();
+        assert!(result.stderr.contains("SCRAM is not offered"), "{result:?}");
     }
 }
 
@@ -91,8 +91,10 @@ fn a_password_file_has_to_be_one_line_of_utf8() {
 #[test]
 fn a_password_file_that_all_can_read_or_that_is_missing_is_refused() {
     let server = configured(TABLE, b"trams");
+
     set_mode(server.path("ldap-password"), 0o644);
     assert_refused(&server, "chmod");
+
     fs::remove_file(server.path("ldap-password")).unwrap();
     assert_refused(&server, "/ldap-password");
 }

@@ -37,35 +37,41 @@ impl History {
     pub(crate) async fn advance(&mut self, steps: u64) {
         for _ in 0..steps {
             self.steps += 1;
-            // The store refuses some, such as a rename to an address in use.
+            // The store refuses some changes, such as a rename to an address in use.
             let _ = self.step().await;
         }
     }
 
-    /// There are few names, so that accounts and aliases take those of each other.
+    /// Makes one random change. There are only six addresses, so that accounts and aliases often
+    /// reuse each other's addresses.
     async fn step(&mut self) -> StoreResult<()> {
-        let [one, other, kind, choice] = self.random.bytes(4).try_into().unwrap();
-        let [one, other] = [one, other].map(|it| address(&format!("u{}@here.example", it % 6)));
-        let (store, now, is_on) = (&*self.store, self.now(), choice % 2 == 0);
+        let [subject, partner, kind, choice] = self.random.bytes(4).try_into().unwrap();
+        let [subject, partner] =
+            [subject, partner].map(|byte| address(&format!("u{}@here.example", byte % 6)));
+        let store = &*self.store;
+        let now = self.now();
+        let is_on = choice % 2 == 0;
         let password = Credentials::of_hash(format!("hash {}", self.steps));
-        let id = match store.resolve(one.clone()).await? {
+
+        let id = match store.resolve(subject.clone()).await? {
             Some(AddressEntry::Account { id, .. }) => id,
-            _ if kind % 4 == 0 => return store.put_alias(one, vec![other].into()).await,
-            Some(AddressEntry::Alias { .. }) => return store.remove_alias(one).await,
+            _ if kind % 4 == 0 => return store.put_alias(subject, vec![partner].into()).await,
+            Some(AddressEntry::Alias { .. }) => return store.remove_alias(subject).await,
             _ => {
                 return store
-                    .create_account(NewAccount::new(one, password, now))
+                    .create_account(NewAccount::new(subject, password, now))
                     .await
                     .map(drop);
             }
         };
+
         let domain = DomainEntry {
-            postmaster: Some(other.clone()),
+            postmaster: Some(partner.clone()),
             ..DomainEntry::new("there.example".parse().unwrap())
         };
         match kind % 20 {
-            0 => store.remove_account(one).await,
-            1..4 => store.rename_account(one, other).await,
+            0 => store.remove_account(subject).await,
+            1..4 => store.rename_account(subject, partner).await,
             4 => {
                 store
                     .change_credentials(id, Change::set_password(password, self.steps, now))
@@ -76,24 +82,30 @@ impl History {
                     .change_profile(id, Profile::STATE.set(AccountState::Disabled))
                     .await
             }
-            6 => put_further_senders(store, id, is_on.then_some(other).as_slice()).await,
+            6 => put_further_senders(store, id, is_on.then_some(partner).as_slice()).await,
             7 => put_pause(store, "far.example".to_owned(), is_on).await,
             8 => put_last_logins(store, vec![(id, Some(LoginDay(self.steps)))]).await,
             9 if is_on => store.put_record(&domain).await,
             9 => store.remove_record::<DomainEntry>(&domain.name).await,
             10..13 => {
-                let oldest = store.list(id).await?.into_iter().take(1).map(|it| it.id);
+                let oldest = store
+                    .list(id)
+                    .await?
+                    .into_iter()
+                    .take(1)
+                    .map(|message| message.id);
                 store
                     .remove(id, oldest.collect(), STORE_TIMEOUT)
                     .await
                     .map(drop)
             }
             _ => {
-                let mut owners = vec![named(id, &one.to_string())];
-                if let Some(AddressEntry::Account { id, .. }) = store.resolve(other.clone()).await?
-                    && one != other
+                let mut owners = vec![named(id, &subject.to_string())];
+                if let Some(AddressEntry::Account { id, .. }) =
+                    store.resolve(partner.clone()).await?
+                    && subject != partner
                 {
-                    owners.push(named(id, &other.to_string()));
+                    owners.push(named(id, &partner.to_string()));
                 }
                 let message = IdMinter::new(NodeId::from_random(1)).mint(now);
                 deliver(store, message, text(choice.into()), owners).await;
@@ -134,6 +146,7 @@ impl History {
         for number in 1..=passes {
             self.advance(40).await;
             let report = self.copy(target, self.pass(number == passes)).await;
+
             assert_eq!(report.expect("a pass").faults, []);
             assert_eq!(
                 StoreContents::of(&**target).await,

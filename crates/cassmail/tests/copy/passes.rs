@@ -24,7 +24,9 @@ fn memory() -> Arc<dyn Store> {
 
 /// A source that has changed since its first pass, and the target of that pass.
 async fn after_first_pass() -> (History, Arc<dyn Store>) {
-    let (mut source, target) = (History::new(7), memory());
+    let mut source = History::new(7);
+    let target = memory();
+
     source.advance(40).await;
     source.copy(&target, source.pass(false)).await.unwrap();
     source.advance(40).await;
@@ -33,7 +35,7 @@ async fn after_first_pass() -> (History, Arc<dyn Store>) {
 
 fn refusal(result: Result<CopyReport, CopyError>) -> PassRefusal {
     match result {
-        Err(CopyError::Refused(why)) => why,
+        Err(CopyError::Refused(refusal)) => refusal,
         other => panic!("not refused: {other:?}"),
     }
 }
@@ -43,6 +45,7 @@ async fn after_any_changes_a_pass_makes_the_target_like_the_source() {
     for seed in 0..60 {
         History::new(seed).move_to(&memory(), 3).await;
     }
+
     let folder = tempfile::tempdir().unwrap();
     let embedded: Arc<dyn Store> =
         Arc::new(Embedded::open(&Options::small(folder.path())).unwrap());
@@ -58,6 +61,7 @@ async fn a_pass_that_fails_at_any_step_is_completed_by_a_later_one() {
         .copy(&faulty(target), source.pass(false))
         .await
         .unwrap();
+
     for step in 1..=script.operations() {
         let (mut source, target) = after_first_pass().await;
         script.restart();
@@ -65,6 +69,7 @@ async fn a_pass_that_fails_at_any_step_is_completed_by_a_later_one() {
             At::Operation(step),
             InjectedFault::After(ErrorKind::Indeterminate),
         );
+
         let _ = source
             .copy(&faulty(Arc::clone(&target)), source.pass(false))
             .await;
@@ -76,8 +81,10 @@ async fn a_pass_that_fails_at_any_step_is_completed_by_a_later_one() {
 async fn a_pass_changes_only_the_unused_target_of_its_own_source() {
     let (source, target) = after_first_pass().await;
     let before = StoreContents::of(&*target).await;
-    let (first, last) = (source.pass(false), source.pass(true));
+    let first = source.pass(false);
+    let last = source.pass(true);
     let refused = async |pass| refusal(source.copy(&target, pass).await);
+
     assert_eq!(
         refused(CopyPass { source: 2, ..last }).await,
         PassRefusal::OtherSource
@@ -91,9 +98,11 @@ async fn a_pass_changes_only_the_unused_target_of_its_own_source() {
         refusal(copied_to(&source.store, &target).await),
         PassRefusal::Marked
     );
+
     assert!(clear_mark(&*target).await.unwrap());
     assert_eq!(refused(last).await, PassRefusal::NotMarked);
     assert_eq!(refused(first).await, PassRefusal::NotEmpty);
+
     assert_eq!(StoreContents::of(&*target).await, before);
 }
 
@@ -105,10 +114,13 @@ async fn the_last_pass_reads_back_only_what_it_writes_and_clears_the_mark() {
         timeout: STORE_TIMEOUT,
     };
     let before = StoreContents::of(&*target).await.messages() as u64;
-    let (last, progress) = (source.pass(true), Progress::default());
+    let last = source.pass(true);
+    let progress = Progress::default();
+
     let report = copy_pass(&source.store, &target, Some(last), options, &progress)
         .await
         .unwrap();
+
     assert!(report.present > 0 && report.messages > 0, "{report:?}");
     assert_eq!(report.present + report.removed, before);
     assert_eq!(progress.snapshot().verified, report.messages);
@@ -121,9 +133,12 @@ async fn the_last_pass_reads_back_only_what_it_writes_and_clears_the_mark() {
 #[tokio::test]
 async fn a_plain_copy_brings_last_logins_and_pauses() {
     for seed in 0..10 {
-        let (mut source, target) = (History::new(seed), memory());
+        let mut source = History::new(seed);
+        let target = memory();
         source.advance(100).await;
+
         copied_to(&source.store, &target).await.unwrap();
+
         assert_eq!(
             StoreContents::of(&*target).await,
             StoreContents::of(&*source.store).await
@@ -154,6 +169,7 @@ async fn with_queue() -> (History, EntryId) {
         owners: Vec::new(),
         remote: Some(Box::new(remote)),
     };
+
     let mut writer = source
         .store
         .begin(MessageId::from_key([1; 16]))
@@ -161,6 +177,7 @@ async fn with_queue() -> (History, EntryId) {
         .unwrap();
     writer.write(text(1)).await.unwrap();
     let _stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();
+
     let queue = source.store.queue().unwrap();
     let first = queue.due(None, now, 1).await.unwrap()[0].position.id;
     (source, first)
@@ -169,9 +186,13 @@ async fn with_queue() -> (History, EntryId) {
 #[tokio::test]
 async fn what_the_source_completes_after_a_failed_last_pass_is_not_sent_again() {
     for step in 1..1000 {
-        let ((source, first), target, script) = (with_queue().await, memory(), Script::new());
+        let (source, first) = with_queue().await;
+        let target = memory();
         let last = source.pass(true);
         source.copy(&target, source.pass(false)).await.unwrap();
+
+        // The last pass fails at this step.
+        let script = Script::new();
         script.fail(
             At::Operation(step),
             InjectedFault::Before(ErrorKind::Indeterminate),
@@ -180,6 +201,8 @@ async fn what_the_source_completes_after_a_failed_last_pass_is_not_sent_again() 
         if source.copy(&faulty, last).await.is_ok() {
             return;
         }
+
+        // The source completes its first entry, and the last pass is repeated.
         let attempt = Attempt {
             number: 1,
             at: last.as_of,
@@ -199,15 +222,14 @@ async fn what_the_source_completes_after_a_failed_last_pass_is_not_sent_again() 
             .await
             .unwrap();
         source.copy(&target, last).await.unwrap();
-        let (queue, mut active) = (target.queue().unwrap(), Vec::new());
+
+        let queue = target.queue().unwrap();
+        let mut active = Vec::new();
         for due in queue.due(None, last.as_of, 10).await.unwrap() {
             let entry = queue.entry(due.position.id).await.unwrap().unwrap();
-            active.extend(
-                entry
-                    .waiting()
-                    .filter(|_| entry.state == EntryState::Active)
-                    .cloned(),
-            );
+            if entry.state == EntryState::Active {
+                active.extend(entry.waiting().cloned());
+            }
         }
         assert_eq!(active, [address("bob@near.example")], "step {step}");
     }
@@ -216,12 +238,15 @@ async fn what_the_source_completes_after_a_failed_last_pass_is_not_sent_again() 
 
 #[tokio::test]
 async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
-    let ((source, first), target) = (with_queue().await, memory());
-    let (queue, now) = (source.store.queue().unwrap(), source.pass(true).as_of);
+    let (source, first) = with_queue().await;
+    let target = memory();
+    let queue = source.store.queue().unwrap();
+    let now = source.pass(true).as_of;
     queue.control(first, EntryState::Held, now).await.unwrap();
 
     let entries = async |store: &Arc<dyn Store>| {
-        let (queue, mut entries) = (store.queue().unwrap(), Vec::new());
+        let queue = store.queue().unwrap();
+        let mut entries = Vec::new();
         for due in queue.due(None, now, 10).await.unwrap() {
             let mut entry = queue.entry(due.position.id).await.unwrap().unwrap();
             entry.id = first;
@@ -230,8 +255,10 @@ async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
         entries.sort_by_key(|entry| entry.recipients[0].address.clone());
         entries
     };
+
     source.copy(&target, source.pass(false)).await.unwrap();
     assert_eq!(entries(&target).await, []);
+
     let report = source.copy(&target, source.pass(true)).await.unwrap();
     assert_eq!((report.queued, report.faults), (2, Vec::new()));
     assert_eq!(entries(&target).await, entries(&source.store).await);

@@ -19,30 +19,35 @@ async fn merging_two_customers_and_renaming_back_name_who_gains_access() {
     api.administrator("theo", json!({ "domains": ["there.example"] }))
         .await;
     let mut browser = api.alice().await;
-    let asked = browser
+
+    let question = browser
         .submit(
             "/domains/here.example/rename",
             "Rename",
             &[("to", "there.example")],
         )
         .await;
-    asked.shows("2 accounts and 0 aliases of here.example into there.example, which has 1 account");
-    asked.shows("gains access to the accounts of here.example and their mail: theo.");
-    browser.press(&asked, "Merge domains", &[]).await;
+    question
+        .shows("2 accounts and 0 aliases of here.example into there.example, which has 1 account");
+    question.shows("gains access to the accounts of here.example and their mail: theo.");
+
+    browser.press(&question, "Merge domains", &[]).await;
     assert!(api.has(BOB).await);
+
     browser
-        .press(&asked, "Merge domains", &[CONFIRMED])
+        .press(&question, "Merge domains", &[CONFIRMED])
         .await
         .done();
     assert!(api.has("/v1/accounts/bob@there.example").await);
-    let back = browser
+
+    let question = browser
         .submit(
             "/domains/there.example/rename",
             "Rename",
             &[("to", "here.example")],
         )
         .await;
-    back.shows("gains access to the accounts of there.example and their mail: hanna.");
+    question.shows("gains access to the accounts of there.example and their mail: hanna.");
 }
 
 async fn with_five_messages() -> TestApi {
@@ -67,22 +72,22 @@ async fn a_renaming_counts_the_mail_that_the_rule_of_the_new_domain_deletes() {
         if has_accounts {
             api.account("kim@there.example").await;
         }
-        let (mut browser, rule) = (
-            api.alice().await,
-            [("messages", "own"), ("messages_amount", "3")],
-        );
+        let mut browser = api.alice().await;
+        let rule = [("messages", "own"), ("messages_amount", "3")];
         browser
             .submit("/domains/there.example/retention", "Save", &rule)
             .await
             .done();
-        let asked = browser
+
+        let question = browser
             .submit(
                 "/domains/here.example/rename",
                 "Rename",
                 &[("to", "there.example")],
             )
             .await;
-        asked.shows("2 messages in 1 mailbox will be deleted");
+
+        question.shows("2 messages in 1 mailbox will be deleted");
     }
 }
 
@@ -90,18 +95,21 @@ async fn a_renaming_counts_the_mail_that_the_rule_of_the_new_domain_deletes() {
 async fn a_rule_that_deletes_mail_counts_it_first() {
     for owner in [BOB, HERE] {
         let api = with_five_messages().await;
-        let (mut browser, path) = (api.alice().await, owner.replace("/v1", "") + "/retention");
-        let asked = browser
+        let mut browser = api.alice().await;
+        let path = owner.replace("/v1", "") + "/retention";
+
+        let question = browser
             .submit(
                 &path,
                 "Save",
                 &[("messages", "own"), ("messages_amount", "3")],
             )
             .await;
-        asked.shows("2 messages in 1 mailbox will be deleted");
+        question.shows("2 messages in 1 mailbox will be deleted");
         assert!(api.shown(owner).await["retention"].is_null());
+
         browser
-            .press(&asked, "Save and delete", &[CONFIRMED])
+            .press(&question, "Save and delete", &[CONFIRMED])
             .await
             .done();
         assert_eq!(api.shown(owner).await["retention"]["messages"], 3);
@@ -111,23 +119,26 @@ async fn a_rule_that_deletes_mail_counts_it_first() {
 #[tokio::test]
 async fn a_token_is_revoked_with_what_it_has_created_also_through_a_revoked_one() {
     let api = with_accounts().await;
-    let (mut login, mut ids) = (api.token(json!({})).await, Vec::new());
+    let mut login = api.token(json!({})).await;
+    let mut ids = Vec::new();
     for label in ["stolen", "between", "hidden"] {
         let body = json!({ "label": label, "days": 3650 }).to_string();
-        let made = api.as_(&login, "POST", "/v1/tokens", &body).await.json();
-        login = format!("Bearer {}", made["token"].as_str().unwrap());
-        ids.push(made["id"].as_str().unwrap().to_owned());
+        let token = api.as_(&login, "POST", "/v1/tokens", &body).await.json();
+        login = format!("Bearer {}", token["token"].as_str().unwrap());
+        ids.push(token["id"].as_str().unwrap().to_owned());
     }
     api.delete(&format!("/v1/tokens/{}", ids[1])).await;
+
     let mut browser = api.alice().await;
     browser
         .open("/administrators")
         .await
         .shows(&format!("created by token {}", ids[1]));
-    let asked = browser.open(&format!("/tokens/{}/revoke", ids[0])).await;
-    asked.shows("hidden");
+    let question = browser.open(&format!("/tokens/{}/revoke", ids[0])).await;
+    question.shows("hidden");
+
     browser
-        .press(&asked, "Revoke", &[CONFIRMED, ("with_created", "yes")])
+        .press(&question, "Revoke", &[CONFIRMED, ("with_created", "yes")])
         .await
         .done();
     assert_eq!(api.shown("/v1/tokens").await.as_array().unwrap().len(), 1);

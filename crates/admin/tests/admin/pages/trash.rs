@@ -23,8 +23,10 @@ async fn with_trash() -> (TestApi, String) {
         api.put("/v1/trash", &json!({ "days": 14 })).await.status,
         204
     );
+
     deliver(&api, 1, "Subject: first\r\n\r\n").await;
     let second = deliver(&api, 2, "Subject: <b>second</b>\r\n\r\n").await;
+
     let bob = AccountId::of(&"bob@here.example".parse().unwrap(), 1);
     let ids = api
         .store
@@ -32,21 +34,23 @@ async fn with_trash() -> (TestApi, String) {
         .await
         .unwrap()
         .iter()
-        .map(|it| it.id)
+        .map(|message| message.id)
         .collect();
-    let (removed_at, days) = (api.clock.wall(), Duration::from_hours(14 * 24));
+    let removed_at = api.clock.wall();
+    let two_weeks = Duration::from_hours(14 * 24);
     let times = TrashTimes {
         removed_at,
-        kept_until: removed_at.after(days),
+        kept_until: removed_at.after(two_weeks),
     };
     assert_eq!(
         api.store
-            .trash(bob, ids, times, Timeout(days))
+            .trash(bob, ids, times, Timeout(two_weeks))
             .await
             .unwrap()
             .count(),
         2
     );
+
     (api, second.to_string())
 }
 
@@ -54,21 +58,25 @@ async fn with_trash() -> (TestApi, String) {
 async fn one_message_is_restored_and_then_the_rest() {
     let (api, second) = with_trash().await;
     let mut browser = api.alice().await;
+
     let mailbox = browser.open(MAILBOX).await;
     let trash = browser.follow(&mailbox, "Trash").await;
     trash.shows("<b>second</b>");
     trash.shows("kept for 14 days");
+
     let question = browser
         .open(&format!("{MAILBOX}/trash/restore?id={second}"))
         .await;
     browser.press(&question, "Restore 1", &[]).await.done();
     browser.open(MAILBOX).await.shows("1 message,");
+
     let question = browser.follow(&trash, "Restore all").await;
     browser
         .press(&question, "Restore the whole", &[])
         .await
         .done();
     browser.open(MAILBOX).await.shows("2 messages,");
+
     let foreign = json!({ "ids": [second] });
     api.account("eve@here.example").await;
     api.post("/v1/mailboxes/eve%40here.example/trash/restore", &foreign)
@@ -80,10 +88,12 @@ async fn one_message_is_restored_and_then_the_rest() {
 async fn a_full_disk_and_the_removal_of_the_account_name_the_trash() {
     let (api, _) = with_trash().await;
     let mut browser = api.alice().await;
+
     browser
         .open("/accounts/bob%40here.example/remove")
         .await
         .shows("Its trash goes, too, with 2 messages.");
+
     api.script.set_health(Some(Health::Full));
     browser.open("/").await.shows("The trash keeps 2 messages");
 }
@@ -91,18 +101,21 @@ async fn a_full_disk_and_the_removal_of_the_account_name_the_trash() {
 #[tokio::test]
 async fn a_restore_takes_at_most_half_of_the_free_disk() {
     let (api, _) = with_trash().await;
-    let (path, all) = (format!("/v1{MAILBOX}/trash/restore"), json!({ "since": 0 }));
-    let planned = api
+    let path = format!("/v1{MAILBOX}/trash/restore");
+    let request = json!({ "since": 0 });
+    let dry_run = api
         .post(&path, &json!({ "since": 0, "dry_run": true }))
         .await;
-    let needed = 2 * planned.json()["octets"].as_u64().unwrap();
-    *api.store_control.free_disk_bytes.lock() = Some(needed - 1);
+    let needed_bytes = 2 * dry_run.json()["octets"].as_u64().unwrap();
+
+    *api.store_control.free_disk_bytes.lock() = Some(needed_bytes - 1);
     assert!(
-        api.post(&path, &all)
+        api.post(&path, &request)
             .await
             .problem(409)
             .contains("free disk")
     );
-    *api.store_control.free_disk_bytes.lock() = Some(needed);
-    assert_eq!(api.post(&path, &all).await.json()["restored"], 2);
+
+    *api.store_control.free_disk_bytes.lock() = Some(needed_bytes);
+    assert_eq!(api.post(&path, &request).await.json()["restored"], 2);
 }

@@ -35,7 +35,7 @@ fn poll(client: &DeviceClient, port: u16) -> Result<bool> {
 }
 
 impl Clinic {
-    /// Returns the line of the log.
+    /// Asserts that the handshake fails for this reason, and returns the log line.
     #[track_caller]
     fn refuses(&self, client: &DeviceClient, reason: &str) -> String {
         let before = self.server.log().len();
@@ -53,43 +53,46 @@ impl Clinic {
 
 #[test]
 fn a_valid_certificate_is_logged_and_still_needs_the_password() {
-    let (
-        ca,
-        Clinic {
-            server,
-            port,
-            files: _files,
-        },
-    ) = with_listener("role = 'pop3s'");
+    let (ca, clinic) = with_listener("role = 'pop3s'");
+    let server = &clinic.server;
+    let port = clinic.port;
     let client = ca.issue("bob").client();
+
     poll(&client, port).unwrap();
     let line = server.logged("net.tls.client-certificate", 0);
     assert!(
         line.contains("common_name=\"bob\" serial=\"626F62\" fingerprint="),
         "{line}"
     );
+
     let (wire, _) = client.start_tls(Wire::connect(port).unwrap()).unwrap();
     assert!(Maildrop::over(wire, BOB, "wrong").is_err());
+
     prints(
-        &server,
+        server,
         "certificate list",
         "days left\tlistener.devices.client_ca\nClinic CA\t",
     );
-    let open = "without a client certificate: submission, submissions, pop3, pop3s;";
-    assert!(prints(&server, "config check", open));
+    let warning = "without a client certificate: submission, submissions, pop3, pop3s;";
+    assert!(prints(server, "config check", warning));
 }
 
 #[test]
 fn each_refusal_has_one_reason_in_the_log_and_in_the_metric() {
     let ca = Authority::root("Clinic CA");
     let clinic = pop3s(&ca.pem(), &ca.list(&["stolen"]));
-    let (past, future) = (date_time_ymd(2001, 1, 1), date_time_ymd(4000, 1, 1));
-    let of_server = ca.issue_with("a", |it| it.extended_key_usages = vec![ServerAuth]);
+    let past = date_time_ymd(2001, 1, 1);
+    let future = date_time_ymd(4000, 1, 1);
+    let of_server = ca.issue_with("a", |params| params.extended_key_usages = vec![ServerAuth]);
+
     for (device, reason) in [
         (ca.issue("stolen"), "revoked"),
-        (ca.issue_with("a", |it| it.not_after = past), "expired"),
         (
-            ca.issue_with("a", |it| it.not_before = future),
+            ca.issue_with("a", |params| params.not_after = past),
+            "expired",
+        ),
+        (
+            ca.issue_with("a", |params| params.not_before = future),
             "not_yet_valid",
         ),
         (of_server, "not_for_clients"),
@@ -101,10 +104,13 @@ fn each_refusal_has_one_reason_in_the_log_and_in_the_metric() {
             &format!("refusals_total{{reason=\"{reason}\"}} 1"),
         );
     }
+
     let of_namesake = Authority::root("Clinic CA").issue("a");
     clinic.refuses(&of_namesake.client(), "unknown_authority");
+
     assert!(Maildrop::open_under_tls(clinic.port, BOB).is_err());
     clinic.server.logged("none_sent", 0);
+
     assert_eq!(clinic.server.log().matches("net.tls.failed").count(), 7);
 }
 
@@ -112,9 +118,11 @@ fn each_refusal_has_one_reason_in_the_log_and_in_the_metric() {
 fn a_revoked_client_cannot_resume_its_session() {
     let (ca, clinic) = with_listener("role = 'pop3s'");
     let client = ca.issue("bob").client();
+
     poll(&client, clinic.port).unwrap();
     assert!(!poll(&client, clinic.port).unwrap());
     assert_eq!(clinic.reload(), "");
+
     clinic.write("ca.crl", ca.list(&["bob"]));
     assert_eq!(clinic.reload(), "changed: listener.devices.client_crl\n");
     clinic.refuses(&client, "revoked");
@@ -123,14 +131,17 @@ fn a_revoked_client_cannot_resume_its_session() {
 #[test]
 fn a_ticket_of_another_listener_leads_to_a_full_handshake() {
     let (ca, clinic) = with_listener("role = 'pop3s'");
-    let expired = ca.issue_with("a", |it| it.not_after = date_time_ymd(2001, 1, 1));
+    let expired = ca.issue_with("a", |params| params.not_after = date_time_ymd(2001, 1, 1));
     let devices = [ca.issue("a"), expired, Authority::root("Other").issue("a")];
+
     let [valid, expired, foreign] = devices.map(|device| {
-        let (client, open) = (device.client(), clinic.server.port(Port::Pop3s));
-        poll(&client, open).unwrap();
-        assert!(poll(&client, open).unwrap());
+        let client = device.client();
+        let open_port = clinic.server.port(Port::Pop3s);
+        poll(&client, open_port).unwrap();
+        assert!(poll(&client, open_port).unwrap());
         client
     });
+
     assert!(!poll(&valid, clinic.port).unwrap());
     clinic.refuses(&expired, "expired");
     clinic.refuses(&foreign, "unknown_authority");
@@ -143,6 +154,7 @@ fn without_a_server_certificate_the_listener_stays_closed() {
         certificate: false,
         ..Configuration::DEFAULT
     };
+
     for role in ["role = 'mx'", "role = 'pop3'"] {
         let clinic = Clinic::start(&configuration, role, &ca.pem(), &ca.list(&[]));
         let line = clinic.server.logged("devices\"", 0);
@@ -170,9 +182,11 @@ fn nothing_is_accepted_before_tls_even_after_a_reload() {
             let reply = lines.say(command, 1).concat();
             assert!(reply.starts_with(expected), "{role}: {reply}");
         };
+
         let mut wire = Wire::connect(clinic.port).unwrap();
         LineConnection::over(&mut wire).hear(1);
         expect(&mut wire, refusal);
+
         let upgrade = if role == "pop3" { "STLS" } else { "STARTTLS" };
         LineConnection::over(&mut wire).say(&format!("{upgrade}\r\n"), 1);
         let (mut wire, _) = ca.issue("bob").client().start_tls(wire).unwrap();
@@ -184,8 +198,10 @@ fn nothing_is_accepted_before_tls_even_after_a_reload() {
 fn an_overdue_list_still_applies_and_is_reported() {
     let ca = Authority::root("Clinic CA");
     let clinic = pop3s(&ca.pem(), &ca.list_until(2001, &["stolen"]).pem().unwrap());
+
     poll(&ca.issue("bob").client(), clinic.port).unwrap();
     clinic.refuses(&ca.issue("stolen").client(), "revoked");
+
     let server = &clinic.server;
     prints(server, "status", "A revocation list is overdue");
     prints(server, "certificate list", "\toverdue\t");
@@ -194,6 +210,7 @@ fn an_overdue_list_still_applies_and_is_reported() {
         server,
         "not_after_seconds{setting=\"client_crl\"} 978307200",
     );
+
     clinic.write("ca.crl", ca.list(&[]));
     clinic.reload();
     assert!(
@@ -206,12 +223,15 @@ fn an_overdue_list_still_applies_and_is_reported() {
 
 #[test]
 fn clients_of_an_authority_without_a_list_are_refused_as_the_check_says() {
-    let [one, other] = ["One", "Other"].map(Authority::root);
-    let clinic = pop3s(&(one.pem() + &other.pem()), &one.list(&[]));
+    let with_crl = Authority::root("One");
+    let without_crl = Authority::root("Other");
+    let clinic = pop3s(&(with_crl.pem() + &without_crl.pem()), &with_crl.list(&[]));
+
     assert!(prints(&clinic.server, "config check", "no list of Other"));
     prints(&clinic.server, "status", "no list of Other");
-    poll(&one.issue("bob").client(), clinic.port).unwrap();
-    clinic.refuses(&other.issue("bob").client(), "no_revocation_list");
+
+    poll(&with_crl.issue("bob").client(), clinic.port).unwrap();
+    clinic.refuses(&without_crl.issue("bob").client(), "no_revocation_list");
 }
 
 #[test]
@@ -219,21 +239,25 @@ fn the_root_of_an_intermediate_authority_needs_no_list() {
     let root = Authority::root("Root");
     let ca = root.intermediate("Issuing");
     let clinic = pop3s(&ca.pem(), &ca.list(&["stolen"]));
+
     for authorities in [ca.pem(), root.pem(), root.pem() + &ca.pem()] {
         clinic.write("ca.pem", authorities);
         clinic.reload();
         poll(&ca.issue("bob").client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue("stolen").client(), "revoked");
     }
-    let checked = clinic.server.command(&["config", "check"], "");
-    assert!(!checked.assert_success().stderr.contains("no list"));
+
+    let result = clinic.server.command(&["config", "check"], "");
+    assert!(!result.assert_success().stderr.contains("no list"));
 }
 
 #[test]
 fn a_bad_file_fails_the_reload_and_keeps_its_last_good_content() {
     let ca = Authority::root("Clinic CA");
-    let (pem, list) = (ca.pem(), ca.list(&[]));
+    let pem = ca.pem();
+    let list = ca.list(&[]);
     let clinic = pop3s(&pem, &ca.list(&["stolen"]));
+
     let [of_client, _] = ca.issue("bob").write(clinic.files.path(), "bob");
     let of_namesake = Authority::root("Clinic CA").list(&[]);
     let cases: [(_, Vec<u8>, _); 9] = [
@@ -259,10 +283,12 @@ fn a_bad_file_fails_the_reload_and_keeps_its_last_good_content() {
         ("ca.crl", list.repeat(2).into(), "two lists of Clinic CA"),
         ("ca.crl", of_namesake.into(), "not signed by the key"),
     ];
+
     for (file, content, words) in cases {
         clinic.write("ca.pem", &pem);
         clinic.write("ca.crl", ca.list(&["stolen"]));
         clinic.write(file, content);
+
         assert!(!prints(&clinic.server, "certificate reload", words));
         poll(&ca.issue("bob").client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue("stolen").client(), "revoked");
@@ -271,27 +297,35 @@ fn a_bad_file_fails_the_reload_and_keeps_its_last_good_content() {
 
 #[test]
 fn a_bad_list_holds_back_neither_other_lists_nor_the_certificate_of_the_server() {
-    let (ca, files) = (Authority::root("Clinic CA"), tempfile::tempdir().unwrap());
+    let ca = Authority::root("Clinic CA");
+    let files = tempfile::tempdir().unwrap();
     let write = |file, text: &str| std::fs::write(files.path().join(file), text).unwrap();
     write("other.pem", &ca.pem());
     write("other.crl", &ca.list(&["stolen"]));
-    let (port, folder) = (free_port(), files.path().display());
+
+    let port = free_port();
+    let folder = files.path().display();
     let lines = format!(
         "role = 'pop3s'\n[[listener]]\nname = 'other'\nrole = 'pop3s'\n\
          addresses = ['127.0.0.1:{port}']\n\
          client_ca = '{folder}/other.pem'\nclient_crl = '{folder}/other.crl'"
     );
     let clinic = Clinic::start(&Configuration::DEFAULT, &lines, &ca.pem(), &ca.list(&[]));
-    let (server, bob) = (&clinic.server, ca.issue("bob").client());
+    let server = &clinic.server;
+    let bob = ca.issue("bob").client();
+
     write("other.crl", "");
     clinic.write("ca.crl", ca.list(&["bob"]));
     assert!(!prints(server, "certificate reload", "other.crl"));
     assert!(server.logged("service.reloaded", 0).contains("other.crl"));
     prints(server, "status", "other.crl");
+
     clinic.refuses(&bob, "revoked");
     poll(&bob, port).unwrap();
     assert!(poll(&ca.issue("stolen").client(), port).is_err());
-    let [chain, key] = ["certificate.pem", "key.pem"].map(|it| server.folder().join(it));
+
+    let chain = server.folder().join("certificate.pem");
+    let key = server.folder().join("key.pem");
     write_certificate(&["renewed.example"], &chain, &key);
     assert!(!prints(server, "certificate reload", "other.crl"));
     prints(server, "certificate list", "renewed.example");
@@ -299,10 +333,12 @@ fn a_bad_list_holds_back_neither_other_lists_nor_the_certificate_of_the_server()
 
 #[test]
 fn one_file_of_a_listener_takes_effect_while_the_other_is_bad() {
-    let [ca, withdrawn] = ["Clinic CA", "Withdrawn"].map(Authority::root);
+    let ca = Authority::root("Clinic CA");
+    let withdrawn = Authority::root("Withdrawn");
     let lists = ca.list(&["stolen"]) + &withdrawn.list(&[]);
     let clinic = pop3s(&(ca.pem() + &withdrawn.pem()), &lists);
     let older = ca.list_until(2001, &[]).pem().unwrap();
+
     for (authorities, lists, revoked) in [
         (ca.pem(), String::new(), "stolen"),
         (String::new(), older, "stolen"),
@@ -310,6 +346,7 @@ fn one_file_of_a_listener_takes_effect_while_the_other_is_bad() {
     ] {
         clinic.write("ca.pem", authorities);
         clinic.write("ca.crl", lists);
+
         assert!(!prints(&clinic.server, "certificate reload", "in part"));
         poll(&ca.issue("bob").client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue(revoked).client(), "revoked");
@@ -324,6 +361,7 @@ fn files_are_read_as_editors_and_authorities_save_them() {
     let other = Authority::root("Other");
     clinic.write("ca.pem", windows(other.pem()) + &windows(ca.pem()));
     let wide = windows(ca.list(&["d"]));
+
     for (name, list) in [
         ("a", ca.list_until(4000, &["a"]).der().to_vec()),
         ("b", windows(ca.list(&["b"])).into()),
@@ -351,11 +389,15 @@ fn for_a_list_of_version_1_the_check_names_crlnumber() {
     let (ca, clinic) = with_listener("role = 'pop3s'");
     let mut list = ca.list_until(4000, &[]).der().to_vec();
     // Removes the version, and shortens the two sequences around it.
-    let version = list.windows(3).position(|it| it == [2, 1, 1]).unwrap();
+    let version = list
+        .windows(3)
+        .position(|bytes| bytes == [2, 1, 1])
+        .unwrap();
     list.drain(version..version + 3);
     list[2] -= 3;
     list[version - 1] -= 3;
     clinic.write("ca.crl", list);
+
     assert!(!prints(&clinic.server, "config check", "set crlnumber"));
 }
 
@@ -369,29 +411,35 @@ fn after_a_proxy_header_the_log_has_the_address_of_the_client() {
         let mut wire = Wire::connect(clinic.port).unwrap();
         wire.write_all(b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 995\r\n")
             .unwrap();
-        let started = ca.issue("bob").client().start_tls(wire);
-        let polled = started.and_then(|(wire, _)| Maildrop::over(wire, BOB, PASSWORD)?.quit());
-        assert_eq!(polled.is_ok(), is_valid);
+
+        let handshake = ca.issue("bob").client().start_tls(wire);
+        let session = handshake.and_then(|(wire, _)| Maildrop::over(wire, BOB, PASSWORD)?.quit());
+
+        assert_eq!(session.is_ok(), is_valid);
         assert!(clinic.server.logged(event, 0).contains("192.0.2.7"));
     }
 }
 
 #[test]
 fn an_authority_can_have_an_old_and_a_new_key_each_with_its_list() {
-    let [old, new] = ["Clinic CA"; 2].map(Authority::root);
+    let old = Authority::root("Clinic CA");
+    let new = Authority::root("Clinic CA");
     let clinic = pop3s(
         &(old.pem() + &new.pem()),
         &(old.list(&["a"]) + &new.list(&["b"])),
     );
+
     for (ca, revoked, valid) in [(&old, "a", "b"), (&new, "b", "a")] {
         poll(&ca.issue(valid).client(), clinic.port).unwrap();
         clinic.refuses(&ca.issue(revoked).client(), "revoked");
     }
+
     clinic.write(
         "ca.crl",
         old.list(&[]) + &new.list_until(2001, &[]).pem().unwrap(),
     );
     assert!(!prints(&clinic.server, "certificate reload", "is older"));
+
     clinic.write("ca.crl", old.list(&[]));
     assert!(prints(
         &clinic.server,
@@ -405,12 +453,15 @@ fn an_authority_can_have_an_old_and_a_new_key_each_with_its_list() {
 #[test]
 fn a_bad_list_at_the_start_closes_only_its_listener_until_a_reload() {
     let ca = Authority::root("Clinic CA");
-    let (clinic, client) = (pop3s(&ca.pem(), ""), ca.issue("bob").client());
+    let clinic = pop3s(&ca.pem(), "");
+    let client = ca.issue("bob").client();
+
     assert!(poll(&client, clinic.port).is_err());
     assert!(!prints(&clinic.server, "certificate reload", "ca.crl"));
     assert!(poll(&client, clinic.port).is_err());
     poll(&client, clinic.server.port(Port::Pop3s)).unwrap();
     prints(&clinic.server, "status", "BEGIN X509 CRL");
+
     clinic.write("ca.crl", ca.list(&[]));
     clinic.reload();
     poll(&client, clinic.port).unwrap();

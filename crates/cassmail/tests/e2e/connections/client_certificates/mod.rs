@@ -18,11 +18,14 @@ struct Clinic {
 }
 
 impl Clinic {
-    /// Starts it with these other lines of the listener, and these contents of its two files.
+    /// Starts the server. `lines` are additional settings of the listener; `authorities` and
+    /// `lists` are the contents of its CA file and its CRL file.
     fn start(configuration: &Configuration, lines: &str, authorities: &str, lists: &str) -> Self {
-        let (port, files) = (free_port(), tempfile::tempdir().unwrap());
+        let port = free_port();
+        let files = tempfile::tempdir().unwrap();
         std::fs::write(files.path().join("ca.pem"), authorities).unwrap();
         std::fs::write(files.path().join("ca.crl"), lists).unwrap();
+
         let folder = files.path().display();
         let listener = format!(
             "[[listener]]\nname = 'devices'\naddresses = ['127.0.0.1:{port}']\n\
@@ -30,6 +33,7 @@ impl Clinic {
         );
         let server = Server::configured_with(configuration, &listener);
         server.add_domain_with(BOB);
+
         Self {
             server,
             port,

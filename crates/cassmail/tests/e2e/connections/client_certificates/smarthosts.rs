@@ -28,6 +28,7 @@ fn relay(ca: &Authority) -> Clinic {
         &ca.pem(),
         &ca.list(&["stolen"]),
     );
+
     for domain in ["far.example", "near.example"] {
         relay.server.administer(&["domain", "add", domain], "");
         let account = format!("ann@{domain},{PASSWORD}\n");
@@ -35,25 +36,29 @@ fn relay(ca: &Authority) -> Clinic {
             .server
             .administer(&["account", "import", "-"], &account);
     }
+
     relay.new_server_certificate();
     relay
 }
 
 impl Clinic {
     fn new_server_certificate(&self) {
-        let [chain, key] = ["certificate.pem", "key.pem"].map(|it| self.server.folder().join(it));
+        let chain = self.server.folder().join("certificate.pem");
+        let key = self.server.folder().join("key.pem");
         write_certificate(&["127.0.0.1"], &chain, &key);
         self.server.administer(&["certificate", "reload"], "");
     }
 
-    /// Starts a server that trusts this one, and has a smarthost at this port and more tables.
-    fn sender(&self, device: &Device, port: u16, more: &str) -> Server {
+    /// Starts a server that trusts this relay, and shows the certificate of `device` to a smarthost
+    /// at `port`. `routes` is appended to its configuration.
+    fn sender(&self, device: &Device, port: u16, routes: &str) -> Server {
         let tables = format!(
             "ca_certificates = '{}/certificate.pem'\n\
-             [outbound.smarthost]\nhost = '127.0.0.1:{port}'\n{}{more}",
+             [outbound.smarthost]\nhost = '127.0.0.1:{port}'\n{}{routes}",
             self.server.folder().display(),
             device.configure(self.files.path(), "own"),
         );
+
         let server = Server::configured_with(&SENDING, &tables);
         server.add_domain_with(BOB);
         server
@@ -62,8 +67,10 @@ impl Clinic {
 
 fn send(server: &Server, domain: &str, parameters: &str) {
     let mut session = Conversation::log_in(server.port(Port::Submissions), BOB).unwrap();
-    let (from, to) = (format!("<{BOB}>{parameters}"), format!("<ann@{domain}>"));
+    let from = format!("<{BOB}>{parameters}");
+    let to = format!("<ann@{domain}>");
     let text = format!("From: {BOB}\r\n\r\nHello\r\n");
+
     let reply = session.hand_over(&from, &to, text.as_bytes()).unwrap();
     assert!(reply.starts_with("250"), "{reply}");
 }
@@ -73,8 +80,9 @@ fn send(server: &Server, domain: &str, parameters: &str) {
 fn is_deferred(server: &Server, words: &str) {
     let line = server.logged("outbound.deferred", 0);
     assert!(line.contains(words), "{line}");
-    let listed = STARTUP.until_contains(words, || server.answer(&["queue", "list", "--json"], ""));
-    let entry: serde_json::Value = serde_json::from_str(listed.lines().next().unwrap()).unwrap();
+
+    let listing = STARTUP.until_contains(words, || server.answer(&["queue", "list", "--json"], ""));
+    let entry: serde_json::Value = serde_json::from_str(listing.lines().next().unwrap()).unwrap();
     prints(
         server,
         &format!("queue show {}", entry["id"].as_str().unwrap()),
@@ -91,6 +99,7 @@ fn a_refusal_after_the_handshake_defers_mail_until_the_certificate_is_replaced()
         "config check",
         "unless the network is closed"
     ));
+
     let sender = relay.sender(&ca.issue("stolen"), relay.port, "");
     send(&sender, "far.example", "");
     is_deferred(&sender, "did not accept the client certificate stolen");
@@ -99,6 +108,7 @@ fn a_refusal_after_the_handshake_defers_mail_until_the_certificate_is_replaced()
         CHECK,
         "client certificate failed: the server did not accept",
     );
+
     ca.issue("new").write(relay.files.path(), "own");
     prints(
         &sender,
@@ -106,6 +116,7 @@ fn a_refusal_after_the_handshake_defers_mail_until_the_certificate_is_replaced()
         "changed: outbound.smarthost.client_certificate",
     );
     prints(&sender, CHECK, "client certificate accepted");
+
     sender.administer(&["queue", "retry", "--to", "far.example", "--yes"], "");
     relay.server.logged("smtp.message.stored", 0);
     assert!(
@@ -118,10 +129,12 @@ fn a_refusal_after_the_handshake_defers_mail_until_the_certificate_is_replaced()
 fn an_expired_certificate_defers_even_requiretls_before_connecting() {
     let ca = Authority::root("Relay CA");
     let relay = relay(&ca);
-    let expired = ca.issue_with("old", |it| it.not_after = date_time_ymd(2001, 1, 1));
+    let expired = ca.issue_with("old", |params| params.not_after = date_time_ymd(2001, 1, 1));
     // A connection to this port would fail with another text.
     let sender = relay.sender(&expired, free_port(), "");
+
     send(&sender, "far.example", " REQUIRETLS");
+
     is_deferred(&sender, "the client certificate old has expired");
     prints(&sender, "status", "certificate has expired or expires");
     has_metric(
@@ -134,13 +147,17 @@ fn an_expired_certificate_defers_even_requiretls_before_connecting() {
 fn a_certificate_without_client_auth_is_sent_after_a_warning() {
     let ca = Authority::root("Relay CA");
     let relay = relay(&ca);
-    let device = ca.issue_with("web", |it| it.extended_key_usages = vec![ServerAuth]);
+    let device = ca.issue_with("web", |params| {
+        params.extended_key_usages = vec![ServerAuth];
+    });
     let sender = relay.sender(&device, relay.port, "");
+
     assert!(prints(
         &sender,
         "config check",
         "lacks the usage clientAuth"
     ));
+
     send(&sender, "far.example", "");
     relay.server.logged("not_for_clients", 0);
 }
@@ -150,11 +167,14 @@ fn the_checks_find_an_unrequested_certificate_version_1_and_a_wrong_key() {
     let ca = Authority::root("Relay CA");
     let relay = relay(&ca);
     let sender = relay.sender(&ca.issue("a"), relay.server.port(Port::Mx), "");
+
     prints(&sender, CHECK, "client certificate not requested");
+
     ca.issue("a")
         .with_version_1()
         .write(relay.files.path(), "own");
     assert!(!prints(&sender, "config check", "has version 1"));
+
     relay.write("own.pem", ca.pem());
     assert!(!prints(&sender, "config check", "does not belong"));
 }
@@ -170,10 +190,13 @@ fn routes_to_one_host_share_neither_certificates_nor_their_failures() {
     let certificate = ca.issue("near").configure(relay.files.path(), "near");
     let routes = route("near.example") + &certificate + &route("plain.example");
     let sender = relay.sender(&ca.issue("stolen"), relay.port, &routes);
+
     send(&sender, "far.example", "");
     is_deferred(&sender, "client certificate stolen");
+
     send(&sender, "near.example", "");
     sender.logged("outbound.sent", 0);
+
     send(&sender, "plain.example", "");
     relay.server.logged("none_sent", 0);
 }
@@ -183,7 +206,9 @@ fn a_relay_that_does_not_prove_its_name_gets_no_certificate() {
     let ca = Authority::root("Relay CA");
     let relay = relay(&ca);
     let sender = relay.sender(&ca.issue("stolen"), relay.port, "");
+
     relay.new_server_certificate();
+
     prints(&sender, CHECK, "not from an authority");
     assert!(!relay.server.logged("net.tls.failed", 0).contains("revoked"));
 }
@@ -193,14 +218,17 @@ fn with_a_bad_certificate_at_the_start_mail_waits() {
     let ca = Authority::root("Relay CA");
     let relay = relay(&ca);
     let sender = relay.sender(&ca.issue("bad").with_version_1(), relay.port, "");
+
     send(&sender, "far.example", "");
     is_deferred(&sender, "the client certificate is not usable");
     assert!(!prints(&sender, CHECK, "client certificate failed"));
     let as_json = format!("{CHECK} --json");
     assert!(!prints(&sender, &as_json, "\"failed: "));
+
     ca.issue("new").write(relay.files.path(), "own");
     sender.administer(&["certificate", "reload"], "");
     assert!(prints(&sender, CHECK, "client certificate accepted"));
+
     relay.write("own.pem", "");
     assert!(!prints(&sender, "certificate reload", "own.pem"));
     assert!(prints(&sender, &as_json, "\"accepted\""));
