@@ -11,22 +11,22 @@ use crate::loader::Loaded;
 use crate::reader::EntryReader;
 use crate::relations::{fault, problem_in};
 
-/// One `[[login.ldap]]`. Without domains and servers it has no effect, as the default one.
+/// One `[[login.ldap]]` table. Without domains and servers, as by default, it has no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ldap {
-    /// The domains whose passwords it has.
+    /// The domains whose passwords are in this directory.
     pub domains: Vec<Domain>,
     /// The servers, the preferred one first.
     pub urls: Vec<String>,
-    /// The entry as which cassmail searches.
+    /// The DN with which cassmail binds to search for users.
     pub bind_dn: Option<String>,
-    /// The file with its password.
+    /// The file with the password for `bind_dn`.
     pub password_file: Option<PathBuf>,
-    /// The entry below which users are searched.
+    /// The DN below which users are searched.
     pub base: String,
     /// The attribute with the address of a user.
     pub address_attribute: String,
-    /// The entries that may log in.
+    /// The search filter for the entries that may log in.
     pub filter: String,
 }
 
@@ -39,6 +39,7 @@ impl Ldap {
         let base = reader.value("base", None);
         let address_attribute = reader.value("address_attribute", Some("mail".to_owned()));
         let filter = reader.value("filter", Some("(objectClass=person)".to_owned()));
+
         Some(Self {
             domains: domains?,
             urls: urls?,
@@ -51,18 +52,23 @@ impl Ldap {
     }
 }
 
+/// Finds settings that lack their counterpart, and domains that are listed twice.
 pub(crate) fn problems(loaded: &Loaded) -> Vec<Problem> {
-    let (mut problems, mut seen) = (Vec::new(), HashSet::new());
-    for (index, one) in loaded.settings.ldap.iter().enumerate() {
+    let mut problems = Vec::new();
+    let mut seen_domains = HashSet::new();
+
+    for (index, table) in loaded.settings.ldap.iter().enumerate() {
         let mut add = |key, text| problems.push(problem_in(loaded, &LDAP, index, fault(key, text)));
+
+        // The settings of a pair must be both set or both empty.
         let pairs = [
             [
-                ("domains", !one.domains.is_empty()),
-                ("urls", !one.urls.is_empty()),
+                ("domains", !table.domains.is_empty()),
+                ("urls", !table.urls.is_empty()),
             ],
             [
-                ("bind_dn", one.bind_dn.is_some()),
-                ("password_file", one.password_file.is_some()),
+                ("bind_dn", table.bind_dn.is_some()),
+                ("password_file", table.password_file.is_some()),
             ],
         ];
         for pair in pairs {
@@ -70,15 +76,14 @@ pub(crate) fn problems(loaded: &Loaded) -> Vec<Problem> {
                 add(empty, format!("expected a value, since {set} has one"));
             }
         }
-        for domain in one
-            .domains
-            .iter()
-            .filter(|domain| !seen.insert(domain.canonical()))
-        {
-            add(
-                "domains",
-                format!("expected each domain once, got {domain} again"),
-            );
+
+        for domain in &table.domains {
+            if !seen_domains.insert(domain.canonical()) {
+                add(
+                    "domains",
+                    format!("expected each domain once, got {domain} again"),
+                );
+            }
         }
     }
     problems

@@ -1,4 +1,4 @@
-//! Decodes the plain text of a message for people (MIME). Mail that is delivered never passes here.
+//! Decodes the plain text of a message (MIME) for display. Delivery never uses this module.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -10,10 +10,10 @@ use mailparse::{MailHeaderMap as _, ParsedMail};
 /// parameters grows with the square of their number. The longest file names need about 3,000.
 const MAX_CONTENT_FIELD_SIZE: usize = 4096;
 
-/// The parts of a message that are plain text and no attachments.
+/// The parts of a message that are plain text and are not attachments.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct PlainText {
-    /// Their text, with no control characters but line feeds and tabs. Empty if there is none.
+    /// The text, with no control characters but line feeds and tabs. Empty if there is none.
     pub text: String,
     /// Whether the message is longer than [`Self::MAX_INPUT_SIZE`], so that text may be missing.
     pub is_cut: bool,
@@ -34,14 +34,15 @@ impl PlainText {
         if has_long_content_field(input) {
             return None;
         }
-        let mut found = Self {
+
+        let mut plain_text = Self {
             is_cut: input.len() < message.len(),
             ..Self::default()
         };
         // The cut may be inside of a line end, and `mailparse` refuses a lone CR after a header.
         let input = input.strip_suffix(b"\r").unwrap_or(input);
-        found.add(&mailparse::parse_mail(input).ok()?, found.is_cut);
-        Some(found)
+        plain_text.add(&mailparse::parse_mail(input).ok()?, plain_text.is_cut);
+        Some(plain_text)
     }
 
     /// Adds the text of a part. `may_be_cut` says that the rest of the part may not have been read.
@@ -50,14 +51,18 @@ impl PlainText {
             self.has_other_parts = true;
             return;
         }
+
         let kind = first_word(&part.ctype.mimetype);
         if kind == "text/plain" {
             return self.add_text(part, may_be_cut);
         }
+
         self.has_other_parts |= part.subparts.is_empty();
-        let (length_before, mut parts) = (self.text.len(), part.subparts.iter());
-        while let Some(inner) = parts.next() {
-            self.add(inner, may_be_cut && parts.as_slice().is_empty());
+        let length_before = self.text.len();
+        let mut subparts = part.subparts.iter();
+        while let Some(subpart) = subparts.next() {
+            let is_last = subparts.as_slice().is_empty();
+            self.add(subpart, may_be_cut && is_last);
             if kind == "multipart/alternative" && self.text.len() > length_before {
                 break;
             }
@@ -78,10 +83,12 @@ impl PlainText {
         // Only Base64 can fail.
         self.is_damaged |= decoded.is_err() && !may_be_cut;
         let bytes = decoded.unwrap_or_else(|_| decode_start_of_base64(raw));
+
         let text = charset(first_word(&part.ctype.charset), &bytes, may_be_cut)
             .decode(&bytes)
             .0;
         let text = text.trim_end().replace("\r\n", "\n");
+
         if !text.is_empty() && !self.text.is_empty() {
             self.text.push_str("\n\n");
         }
@@ -98,7 +105,7 @@ fn keyword(part: &ParsedMail<'_>, field: &str) -> String {
     first_word(&part.headers.get_first_value(field).unwrap_or_default()).to_ascii_lowercase()
 }
 
-/// `mailparse` leaves spaces and comments in the values of fields.
+/// The first word of a field value, without the spaces and comments that `mailparse` leaves in it.
 fn first_word(value: &str) -> &str {
     value
         .trim_start()
@@ -110,6 +117,8 @@ fn first_word(value: &str) -> &str {
 /// Whether a line that begins with `Content-` is too long, together with its folded lines.
 fn has_long_content_field(message: &[u8]) -> bool {
     const PREFIX: &[u8] = b"content-";
+
+    // The size of the current field so far; `None` outside of a `Content-` field.
     let mut size = None;
     message.split_inclusive(|&byte| byte == b'\n').any(|line| {
         if !matches!(line.first(), Some(b' ' | b'\t')) {
@@ -125,17 +134,21 @@ fn has_long_content_field(message: &[u8]) -> bool {
 fn decode_start_of_base64(encoded: &[u8]) -> Vec<u8> {
     let mut letters = encoded.to_vec();
     letters.retain(|byte| !byte.is_ascii_whitespace());
-    let groups = letters.chunks(4);
-    let groups = groups.map_while(|group| BASE64_STANDARD.decode(group).ok());
-    groups.flatten().collect()
+
+    letters
+        .chunks(4)
+        .map_while(|group| BASE64_STANDARD.decode(group).ok())
+        .flatten()
+        .collect()
 }
 
-/// The declared charset. Scripts and devices often declare none, ASCII or Latin-1, and then send
-/// UTF-8 or Windows-1252.
+/// The charset in which to decode `text`. It is guessed if `label` is unknown, ASCII or Latin-1,
+/// since scripts and devices then often send UTF-8 or Windows-1252.
 fn charset(label: &str, text: &[u8], may_be_cut: bool) -> &'static Encoding {
     let declared = Encoding::for_label_no_replacement(label.as_bytes());
     // `encoding_rs` reads the names of ASCII and Latin-1 as Windows-1252.
     let declared = declared.filter(|&charset| charset != WINDOWS_1252);
+
     // An error without a length is an incomplete character at the end.
     let is_utf_8 = str::from_utf8(text)
         .err()
@@ -179,31 +192,45 @@ mod tests {
     fn html_attachments_and_other_alternatives_are_left_out() {
         let html = "Content-Type: text/html\r\n\r\n<b>one</b>";
         let file = "Content-Disposition: attachment\r\n\r\nfile";
-        let either = multipart("alternative", "a", &[html, "\r\none", "\r\nuno"]);
-        let whole = multipart("mixed", "b", &[&either, file, "\r\ntwo"]);
-        let found = PlainText::of(whole.as_bytes()).unwrap();
-        assert_eq!((&*found.text, found.has_other_parts), ("one\n\ntwo", true));
+        let alternatives = multipart("alternative", "a", &[html, "\r\none", "\r\nuno"]);
+        let message = multipart("mixed", "b", &[&alternatives, file, "\r\ntwo"]);
+
+        let plain_text = PlainText::of(message.as_bytes()).unwrap();
+
+        assert_eq!(
+            (&*plain_text.text, plain_text.has_other_parts),
+            ("one\n\ntwo", true)
+        );
         assert_eq!(text_of(html), "");
     }
 
     #[test]
     fn the_beginning_is_shown_wherever_the_cut_is() {
         let last = format!("{BASE64}{}", BASE64_STANDARD.encode("\u{fc}".repeat(9)));
-        let empty = multipart("mixed", "b", &["\r\n", &last]).len();
+        let overhead = multipart("mixed", "b", &["\r\n", &last]).len();
         for excess in 0..last.len() + 16 {
-            let first = "a".repeat(PlainText::MAX_INPUT_SIZE + excess - empty);
+            let first = "a".repeat(PlainText::MAX_INPUT_SIZE + excess - overhead);
             let message = multipart("mixed", "b", &[&format!("\r\n{first}"), &last]);
-            let found = PlainText::of(message.as_bytes()).unwrap();
-            assert_eq!((found.is_cut, found.is_damaged), (excess > 0, false));
-            assert!(found.text.starts_with(&first), "{excess}");
-            assert!(excess > 24 || found.text.contains('\u{fc}'), "{excess}");
+
+            let plain_text = PlainText::of(message.as_bytes()).unwrap();
+
+            assert_eq!(
+                (plain_text.is_cut, plain_text.is_damaged),
+                (excess > 0, false)
+            );
+            assert!(plain_text.text.starts_with(&first), "{excess}");
+            assert!(
+                excess > 24 || plain_text.text.contains('\u{fc}'),
+                "{excess}"
+            );
         }
     }
 
     #[test]
     fn damaged_base64_is_shown_up_to_the_damage() {
-        let found = PlainText::of(format!("{BASE64}b25l\r\n-- \r\nA list").as_bytes()).unwrap();
-        assert_eq!((&*found.text, found.is_damaged), ("one", true));
+        let plain_text =
+            PlainText::of(format!("{BASE64}b25l\r\n-- \r\nA list").as_bytes()).unwrap();
+        assert_eq!((&*plain_text.text, plain_text.is_damaged), ("one", true));
     }
 
     #[test]
@@ -213,6 +240,7 @@ mod tests {
             (0..depth).fold("\r\none".to_owned(), wrap)
         };
         assert_eq!(text_of(nested(100)), "one");
+
         let parameters = format!("CONTENT-type: a/b{}\r\n\r\n", ";\r\n a*0*=b".repeat(1000));
         for message in [nested(101), nested(3000), parameters] {
             assert_eq!(PlainText::of(message.as_bytes()), None);

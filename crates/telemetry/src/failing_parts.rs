@@ -15,7 +15,7 @@ pub struct FailingParts {
 }
 
 impl FailingParts {
-    /// Notes why a part fails, or that it works.
+    /// Records why a part fails; `None` means that it works.
     pub fn set(&self, part: &str, failure: Option<String>) {
         let mut reasons = self.reasons.lock();
         match failure {

@@ -11,10 +11,10 @@ const MAX_RESULTS: usize = 10;
 /// Fewer failures than this may be chance.
 const MIN_FAILURES: usize = 3;
 
-/// The share of failures from which on mail does not flow.
+/// The share of failures at or above which the flow counts as failing.
 const FAILING_PERCENT: usize = 80;
 
-/// Seconds for which a result says something.
+/// Seconds for which a result counts.
 const RESULT_TTL: u64 = 24 * 3600;
 
 /// Seconds for which a success outweighs later failures.
@@ -22,8 +22,8 @@ const SUCCESS_TTL: u64 = 3600;
 
 /// The last results in one direction. Times are in seconds since 1970.
 ///
-/// A *case* is what must count only once, such as a message with all its attempts. Callers leave
-/// out the failures that strangers can cause.
+/// A *case* identifies events that count only once, such as all attempts to send one message.
+/// Callers do not record failures that strangers can cause.
 #[derive(Debug, Default)]
 pub struct Flow(Mutex<VecDeque<CaseResult>>);
 
@@ -46,30 +46,32 @@ pub struct FlowFailure {
 /// What the last results say.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FlowVerdict {
-    /// There were too few.
+    /// There is no recent success, and there are too few failures to judge.
     Unknown,
     /// Mail has passed.
     Working,
-    /// Nearly all has failed, the last for this reason.
+    /// Nearly all mail has failed, or the last failure was general. Has the last failure's reason.
     Failing(String),
 }
 
 impl Flow {
-    /// Notes a success, unless its case has just failed.
+    /// Records a success, unless the case is among the last results already.
     pub fn succeed(&self, case: impl Hash, at: u64) {
-        self.note(case, at, None);
+        self.record(case, at, None);
     }
 
-    /// Notes a failure.
+    /// Records a failure.
     pub fn fail(&self, case: impl Hash, at: u64, failure: FlowFailure) {
-        self.note(case, at, Some(failure));
+        self.record(case, at, Some(failure));
     }
 
-    fn note(&self, case: impl Hash, at: u64, failure: Option<FlowFailure>) {
+    fn record(&self, case: impl Hash, at: u64, failure: Option<FlowFailure>) {
         let mut hasher = DefaultHasher::new();
         case.hash(&mut hasher);
-        let (case, mut results) = (hasher.finish(), self.0.lock());
-        match results.iter().position(|one| one.case == case) {
+        let case = hasher.finish();
+
+        let mut results = self.0.lock();
+        match results.iter().position(|result| result.case == case) {
             Some(_) if failure.is_none() => return,
             Some(earlier) => drop(results.remove(earlier)),
             None => results.truncate(MAX_RESULTS - 1),
@@ -77,44 +79,51 @@ impl Flow {
         results.push_front(CaseResult { case, at, failure });
     }
 
-    /// Judges the results. One success ends a failure, so that a test shows whether it is fixed.
+    /// Judges the recent results. A single success ends the verdict `Failing`, so that a test
+    /// message shows whether the problem is fixed.
     pub fn verdict(&self, now: u64) -> FlowVerdict {
         let results = self.0.lock();
-        let recent = results
+        let recent: Vec<_> = results
             .iter()
-            .filter(|one| now.abs_diff(one.at) < RESULT_TTL);
-        let mut successes = recent.clone().filter(|one| one.failure.is_none());
-        if let Some(CaseResult {
-            at,
-            failure: Some(last),
-            ..
-        }) = recent.clone().next()
+            .filter(|result| now.abs_diff(result.at) < RESULT_TTL)
+            .collect();
+
+        if let Some(newest) = recent.first()
+            && let Some(failure) = &newest.failure
+            && (failure.is_general || has_mostly_failed(&recent, newest.at))
         {
-            // Failures from before a success that no longer counts are over, too.
-            let is_current =
-                |one: &&CaseResult| one.failure.is_some() || at.abs_diff(one.at) < SUCCESS_TTL;
-            let judged = recent.take_while(is_current);
-            let failures = judged.clone().filter(|one| one.failure.is_some()).count();
-            let are_many =
-                failures >= MIN_FAILURES && failures * 100 >= judged.count() * FAILING_PERCENT;
-            if are_many || last.is_general {
-                return FlowVerdict::Failing(last.reason.clone());
-            }
+            FlowVerdict::Failing(failure.reason.clone())
+        } else if recent.iter().any(|result| result.failure.is_none()) {
+            FlowVerdict::Working
+        } else {
+            FlowVerdict::Unknown
         }
-        successes
-            .next()
-            .map_or(FlowVerdict::Unknown, |_| FlowVerdict::Working)
     }
+}
+
+/// Whether nearly all `results` are failures. The newest result comes first.
+fn has_mostly_failed(results: &[&CaseResult], newest_at: u64) -> bool {
+    // An expired success ends the window: the failures before that success are over, too.
+    let window = results.iter().take_while(|result| {
+        result.failure.is_some() || newest_at.abs_diff(result.at) < SUCCESS_TTL
+    });
+    let total = window.clone().count();
+    let failures = window.filter(|result| result.failure.is_some()).count();
+
+    failures >= MIN_FAILURES && failures * 100 >= total * FAILING_PERCENT
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// `+` is a success, `-` a failure, `=` its repetition, `!` a general one; `h` and `d` let an
-    /// hour and a day pass.
+    /// The verdict after a history: `+` is a success, `-` a failure, `=` another failure of the
+    /// same case, and `!` a general failure; `h` and `d` let an hour and a day pass.
     fn after(history: &str) -> FlowVerdict {
-        let (flow, mut now, mut case) = (Flow::default(), 0, 0);
+        let flow = Flow::default();
+        let mut now = 0;
+        let mut case = 0;
+
         for step in history.chars() {
             case += u32::from(step != '=');
             match step {
@@ -131,6 +140,7 @@ mod tests {
                 ),
             }
         }
+
         flow.verdict(now)
     }
 

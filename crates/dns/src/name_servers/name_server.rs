@@ -1,8 +1,8 @@
-//! Asks one name server, so that no question affects another one.
+//! Sends queries to one name server, so that no query affects another.
 //!
-//! A pool of the library learns from its answers: after many negative ones it no longer repeats a
-//! lost packet, and after a timeout it asks everything over one TCP connection. So each question
-//! has a new pool.
+//! hickory's `NameServerPool` adapts to the responses: after many negative ones it no longer
+//! retransmits a lost packet, and after a timeout it sends everything over one TCP connection. So
+//! each query gets a new pool.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -18,12 +18,12 @@ use parking_lot::Mutex;
 
 type Pool = NameServerPool<TokioRuntimeProvider>;
 
-/// A name server, and the questions that it has not answered yet.
+/// A name server, and its outstanding queries.
 pub(super) struct NameServer {
     pub(super) address: SocketAddr,
     context: Arc<PoolContext>,
-    /// Equal questions share a pool, which sends only one: several would make an answer easier to
-    /// forge (RFC 5452).
+    /// Identical queries share a pool, which sends the query only once: duplicates in flight would
+    /// make a response easier to forge (RFC 5452).
     pools: Mutex<HashMap<Query, Weak<Pool>>>,
 }
 
@@ -51,14 +51,18 @@ impl NameServer {
         if let Some(pool) = pools.get(query).and_then(Weak::upgrade) {
             return pool;
         }
+
+        // Before the map grows, drop the entries of finished queries.
         if pools.len() == pools.capacity() {
             pools.retain(|_, pool| pool.strong_count() > 0);
         }
+
         let mut connections = vec![ConnectionConfig::udp(), ConnectionConfig::tcp()];
         for connection in &mut connections {
             connection.port = self.address.port();
         }
         let config = NameServerConfig::new(self.address.ip(), true, connections);
+
         let provider = TokioRuntimeProvider::default();
         let pool = Arc::new(Pool::from_config([config], self.context.clone(), provider));
         pools.insert(query.clone(), Arc::downgrade(&pool));
