@@ -14,11 +14,11 @@ const CLOCK_RESOLUTION: Duration = Duration::from_secs(1);
 /// What has become of a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It is under way, or has failed so that it may take effect at any time.
+    /// The command is under way, or has failed so that it may take effect at any time.
     Uncertain,
     /// The reply says that nothing was changed.
     Refused,
-    /// Its own data center has the change.
+    /// The data center of the command has the change.
     Here,
     /// All data centers have the change.
     Everywhere,
@@ -27,12 +27,12 @@ pub(crate) enum Fate {
 /// Who has given a command, where and when.
 #[derive(Debug, Clone)]
 pub(crate) struct Command {
-    /// Whether it is about the login that gives it; otherwise an administrator does.
+    /// Whether a login changes its own settings. Otherwise the author is an administrator.
     pub(crate) is_by_user: bool,
     pub(crate) data_center: usize,
-    /// From its beginning to its reply, in true time.
+    /// From the start of the command to its reply, in true time.
     pub(crate) period: RangeInclusive<Duration>,
-    /// What the clock of its node can have shown in that period.
+    /// The times that the node's clock can have shown during the command.
     pub(crate) clock: RangeInclusive<UnixTime>,
     pub(crate) fate: Fate,
 }
@@ -42,37 +42,53 @@ impl Command {
         matches!(self.fate, Fate::Here | Fate::Everywhere)
     }
 
-    /// Whether its node has certainly read the change of `earlier`.
+    /// Whether the node of this command has certainly read the change of `earlier`.
     pub(super) fn has_seen(&self, earlier: &Self) -> bool {
         let is_here = earlier.is_acknowledged() && earlier.data_center == self.data_center;
         (is_here || earlier.fate == Fate::Everywhere) && earlier.period.end() < self.period.start()
     }
+
+    /// Whether neither command is certain to have seen the other.
+    pub(super) fn may_be_concurrent_with(&self, other: &Self) -> bool {
+        !self.has_seen(other) && !other.has_seen(self)
+    }
 }
 
-/// When which data center was cut off from all others.
+/// A network partition that isolates one data center from all others.
+struct Cut {
+    data_center: usize,
+    period: RangeInclusive<Duration>,
+}
+
+/// All cuts of a run.
 #[derive(Default)]
-pub(crate) struct Cuts(Vec<(usize, RangeInclusive<Duration>)>);
+pub(crate) struct Cuts(Vec<Cut>);
 
 impl Cuts {
     pub(crate) fn begin(&mut self, data_center: usize, now: Duration) {
-        self.0.push((data_center, now..=Duration::MAX));
+        self.0.push(Cut {
+            data_center,
+            period: now..=Duration::MAX,
+        });
     }
 
     /// Ends the cut of one data center, or of all.
     pub(crate) fn end(&mut self, data_center: Option<usize>, now: Duration) {
-        for (cut_off, period) in &mut self.0 {
-            if data_center.is_none_or(|it| it == *cut_off) {
-                *period = *period.start()..=now.min(*period.end());
+        for cut in &mut self.0 {
+            if data_center.is_none_or(|number| number == cut.data_center) {
+                cut.period = *cut.period.start()..=now.min(*cut.period.end());
             }
         }
     }
 
-    /// The data centers that were cut off for all the time from one command to the end of another.
+    /// The data centers that were cut off from the start of `from` to the end of `to`.
     pub(super) fn during(&self, from: &Command, to: &Command) -> impl Iterator<Item = usize> {
-        let (start, end) = (*from.period.start(), *to.period.end());
-        let cuts = self.0.iter();
-        cuts.filter(move |(_, cut)| *cut.start() < start && end < *cut.end())
-            .map(|(data_center, _)| *data_center)
+        let start = *from.period.start();
+        let end = *to.period.end();
+        self.0
+            .iter()
+            .filter(move |cut| *cut.period.start() < start && end < *cut.period.end())
+            .map(|cut| cut.data_center)
     }
 
     /// Whether the node of `reader` can have read the change of `other`.
@@ -89,16 +105,18 @@ impl Cuts {
         if winner.has_seen(loser) {
             return true;
         }
-        let all_seen = all.iter().filter(|it| self.may_have_seen(loser, it));
-        let mut seen = all_seen.filter(|it| !it.is_by_user);
+
+        // The administrators' changes on which the loser may be based.
+        let mut bases = all
+            .iter()
+            .filter(|command| self.may_have_seen(loser, command) && !command.is_by_user);
         match (winner.is_by_user, loser.is_by_user) {
             (true, _) => false,
-            // Rule 4. A user's change takes the place of what its node has read.
-            (false, true) => seen.all(|basis| self.overrides(winner, basis, all)),
-            // Rule 1. A change is later than its clock, and than all that its node has read.
-            (false, false) => {
-                seen.all(|it| winner.clock.start().since(*it.clock.end()) >= CLOCK_RESOLUTION)
-            }
+            // Rule 4. A user's change has the rank of the change that its node has read.
+            (false, true) => bases.all(|basis| self.overrides(winner, basis, all)),
+            // Rule 1. A change's timestamp is after its node's clock, and after all that it read.
+            (false, false) => bases
+                .all(|basis| winner.clock.start().since(*basis.clock.end()) >= CLOCK_RESOLUTION),
         }
     }
 }
