@@ -13,6 +13,7 @@ use scylla::statement::Consistency;
 
 use super::error::Refusal;
 use super::fault::Failure;
+use super::link::Direction;
 use super::meter::Volume;
 use super::mutation::Mutation;
 use super::network::NodeState;
@@ -150,11 +151,14 @@ impl State {
         // A write crosses each link once; a replica forwards it within its data center.
         let mut crossings = BTreeMap::new();
         for replica in replicas {
-            let direction = [coordinator, replica].map(|node| self.layout.data_center_of(node));
+            let direction = Direction {
+                from: self.layout.data_center_of(coordinator),
+                to: self.layout.data_center_of(replica),
+            };
             let way = self
                 .write_latency(coordinator, replica)
                 .and_then(|latency| {
-                    let cross = || self.cross_link(direction.into(), mutation);
+                    let cross = || self.cross_link(direction, mutation);
                     Some(latency).zip(*crossings.entry(direction).or_insert_with(cross))
                 });
             match way {
@@ -182,14 +186,15 @@ impl State {
     }
 
     /// How long the rate of the link holds a write up; `None` if it expires meanwhile.
-    fn cross_link(&mut self, (from, to): (usize, usize), mutation: &Mutation) -> Option<Duration> {
+    fn cross_link(&mut self, direction: Direction, mutation: &Mutation) -> Option<Duration> {
+        let Direction { from, to } = direction;
         let Some(rate) = self.network.link.rate.filter(|_| from != to) else {
             return Some(Duration::ZERO);
         };
         let bytes = u32::try_from(Volume::of_write(mutation).bytes).unwrap_or(u32::MAX);
         self.counters.link_bytes += u64::from(bytes);
         let lifetime = self.now..self.now + WRITE_TIMEOUT;
-        self.link_queues.send((from, to), bytes, rate, lifetime)
+        self.link_queues.send(direction, bytes, rate, lifetime)
     }
 
     /// `None` if the write is not sent to this replica, does not arrive, or is dropped there.

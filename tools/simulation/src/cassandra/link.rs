@@ -8,7 +8,7 @@ use super::time::Moment;
 /// Cassandra sends larger messages on a connection of their own.
 const MAX_SMALL_MESSAGE_SIZE: u32 = 64 * 1024;
 
-/// What lies between any two data centers, besides the latency of the network.
+/// The delay and the rate between any two data centers, on top of the network's own latency.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Link {
     /// The time that is added for a request and its answer.
@@ -24,15 +24,22 @@ struct Backlog {
     large: Moment,
 }
 
-/// The backlogs by the data centers that send and receive.
+/// One direction of a link, by the numbers of its data centers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Direction {
+    pub(super) from: usize,
+    pub(super) to: usize,
+}
+
+/// The backlog of each direction of each link.
 #[derive(Default)]
-pub(super) struct LinkQueues(BTreeMap<(usize, usize), Backlog>);
+pub(super) struct LinkQueues(BTreeMap<Direction, Backlog>);
 
 impl LinkQueues {
     /// How long it takes until a write is sent; `None` if it expires in the queue.
     pub(super) fn send(
         &mut self,
-        direction: (usize, usize),
+        direction: Direction,
         bytes: u32,
         rate: u32,
         lifetime: std::ops::Range<Moment>,
@@ -43,6 +50,7 @@ impl LinkQueues {
             large: now,
         };
         let backlog = self.0.entry(direction).or_insert(idle);
+
         let is_small = bytes <= MAX_SMALL_MESSAGE_SIZE;
         let begins_at = now.max(if is_small {
             backlog.small
@@ -52,6 +60,8 @@ impl LinkQueues {
         if !lifetime.contains(&begins_at) {
             return None;
         }
+
+        // A small message overtakes the large ones, and delays them by the time that it takes.
         let duration = Duration::from_secs(bytes.into()) / rate;
         backlog.large = backlog.large.max(now) + duration;
         if is_small {

@@ -92,7 +92,9 @@ impl Job {
             JobKind::QueueCommand => queue::change_an_entry(server, random).await,
             JobKind::PauseProvider => records::pause_a_provider(server).await,
             JobKind::ChangeAccount => accounts::change_an_account(server, random).await,
-            JobKind::ChangeSetting(what) => settings::change(server, what, random).await,
+            JobKind::ChangeSetting((subject, setting)) => {
+                settings::change(server, subject, setting, random).await;
+            }
             JobKind::Scrub => drop(scrub::scrub(server, Heal::Nothing).await),
         }
     }

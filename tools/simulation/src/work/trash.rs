@@ -13,11 +13,12 @@ pub(crate) async fn kept_texts(
     server: &Server,
     mailbox: &str,
 ) -> StoreResult<BTreeMap<String, String>> {
-    let (store, mut texts) = (&server.store, BTreeMap::new());
+    let store = &server.store;
     let entry = store.resolve(mailbox.parse().expect("an address")).await?;
     let Some(AddressEntry::Account { id, .. }) = entry else {
-        return Ok(texts);
+        return Ok(BTreeMap::new());
     };
+
     let mut bodies = Vec::new();
     for message in store.list(id).await? {
         bodies.push((message.uidl(), store.open(id, message.id)));
@@ -25,14 +26,19 @@ pub(crate) async fn kept_texts(
     for entry in store.list_trash(id, None, usize::MAX).await? {
         bodies.push((entry.message.uidl(), store.open_trashed(id, entry.key)));
     }
+
+    let mut texts = BTreeMap::new();
     for (unique_id, body) in bodies {
-        texts.extend(read(body).await.map(|text| (unique_id.to_string(), text)));
+        if let Ok(text) = read(body).await {
+            texts.insert(unique_id.to_string(), text);
+        }
     }
     Ok(texts)
 }
 
 async fn read(open: StoreFuture<'_, Box<dyn BodyReader>>) -> StoreResult<String> {
-    let (mut body, mut text) = (open.await?, Vec::new());
+    let mut body = open.await?;
+    let mut text = Vec::new();
     while let Some(piece) = body.next().await? {
         text.extend_from_slice(&piece);
     }

@@ -13,15 +13,17 @@ use crate::support::TestCluster;
 #[tokio::test]
 async fn only_more_than_six_days_without_a_node_are_reported_and_mailed_once() {
     let cluster = TestCluster::new(1, Layout::SINGLE);
-    let first = cluster.server(0).await;
-    first
+    let first_server = cluster.server(0).await;
+    first_server
         .store
         .put_record(&DomainEntry::new("example.org".parse().unwrap()))
         .await
         .unwrap();
-    let postmaster = first.account("postmaster").await;
-    first.store.close().await.unwrap();
-    // Days without a node; minutes for which the next one runs; notices.
+    let postmaster = first_server.account("postmaster").await;
+    first_server.store.close().await.unwrap();
+
+    // For each start: the days of downtime before it, the minutes for which the node runs, and the
+    // number of notices so far.
     let starts = [
         (0, 9, 0),
         (5, 9, 0),
@@ -36,11 +38,13 @@ async fn only_more_than_six_days_without_a_node_are_reported_and_mailed_once() {
         let services = server.services();
         let tasks = services.start_tasks();
         cluster.pass(Duration::from_mins(minutes)).await;
-        let shown = Downtime::recent(&server.store, cluster.clock.wall())
+
+        let downtime = Downtime::recent(&server.store, cluster.clock.wall())
             .await
             .unwrap();
-        assert_eq!(usize::from(shown.is_some()), notices, "start {node}");
+        assert_eq!(usize::from(downtime.is_some()), notices, "start {node}");
         assert_eq!(server.list(postmaster).await.unwrap().len(), notices);
+
         tasks.finish(async {}).await;
         server.store.close().await.unwrap();
     }

@@ -1,4 +1,5 @@
-//! What the seeds do not reach of settings: older nodes, what stays in the tables, and weeks.
+//! Cases of settings that seeded runs do not reach: nodes of older versions, data left in the
+//! tables, and periods of weeks.
 
 use std::time::Duration;
 
@@ -39,15 +40,17 @@ fn text(cluster: &TestCluster, select: &str) -> String {
     String::from_utf8(blob.expect("a cell")).expect("JSON")
 }
 
-/// An older node keeps the fields that it does not know, and so the mark of a merged base.
+/// An older node keeps the fields that it does not know, including the mark of a merged base.
 #[tokio::test]
 async fn an_older_node_reads_each_change_and_no_edit_hides_its_own() {
     let cluster = TestCluster::upgrading(1, Layout::SINGLE);
-    let (store, name) = (cluster.server(0).await.store, address("a").domain().clone());
+    let store = cluster.server(0).await.store;
+    let name = address("a").domain().clone();
     store
         .put_record(&DomainEntry::new(name.clone()))
         .await
         .unwrap();
+
     for is_finished in [false, true] {
         store
             .change_record(&name, DomainEntry::IS_DISABLED.set(true))
@@ -75,6 +78,7 @@ async fn an_account_from_before_the_upgrade_keeps_the_changes_of_both_sides() {
     let servers = [cluster.server(0).await, cluster.server(1).await];
     let ann = servers[0].account("ann").await;
     cluster.model.finish_upgrade();
+
     cluster.model.cut(1);
     let changes = [
         Profile::STATE.set(AccountState::Disabled),
@@ -86,9 +90,10 @@ async fn an_account_from_before_the_upgrade_keeps_the_changes_of_both_sides() {
     }
     cluster.model.calm();
     cluster.pass(Duration::from_mins(2)).await;
+
     for server in servers.iter().chain(&servers) {
-        let found = server.store.look_up(ann).await.unwrap().unwrap().profile;
-        assert!(found.awaits_import && !found.allows_logins());
+        let profile = server.store.look_up(ann).await.unwrap().unwrap().profile;
+        assert!(profile.awaits_import && !profile.allows_logins());
         assert_eq!(server.store.lagging_data_centers(), None);
         server.store.settled().await;
     }
@@ -99,11 +104,13 @@ async fn a_withdrawn_hash_stays_in_no_cell() {
     let cluster = TestCluster::new(3, Layout::SINGLE);
     let server = cluster.server(0).await;
     let ann = server.account("ann").await;
-    let new = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
-    server.store.change_credentials(ann, new).await.unwrap();
+
+    let change = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
+    server.store.change_credentials(ann, change).await.unwrap();
     for table in ["account", "mbox_dir"] {
         assert!(!text(&cluster, &format!("SELECT credentials FROM {table}")).contains("argon2id"));
     }
+
     server.store.remove_account(address("ann")).await.unwrap();
     assert_eq!(cell(&cluster, "SELECT edits FROM mbox_dir"), None);
 }
@@ -122,6 +129,7 @@ async fn a_removed_member_is_forgotten_after_ten_days_if_all_replicas_answer() {
         .await
         .unwrap();
     store.close().await.unwrap();
+
     for (days, is_cut, edits) in [(9, false, 2), (2, true, 2), (1, false, 1)] {
         cluster.pass(days * DAY).await;
         let store = cluster.server(0).await.store;
@@ -133,32 +141,22 @@ async fn a_removed_member_is_forgotten_after_ten_days_if_all_replicas_answer() {
             .await
             .unwrap();
         cluster.pass(Duration::from_mins(1)).await;
-        assert!(
-            store
-                .resolve(team.clone())
-                .await
-                .unwrap()
-                .unwrap()
-                .is_alias_of(&ann)
-        );
+
+        let alias = store.resolve(team.clone()).await.unwrap().unwrap();
+        assert!(alias.is_alias_of(&ann));
         store.close().await.unwrap();
         cluster.model.calm();
         let map = cell(&cluster, "SELECT edits FROM address").unwrap();
         assert_eq!(map.as_map().unwrap().len(), edits);
     }
+
     let store = cluster.server(1).await.store;
     let change = AddressEntry::TARGETS
         .remove([&ann])
         .and(AddressEntry::TARGETS.add([&bob]));
     store.change_alias(team.clone(), change).await.unwrap();
-    assert!(
-        store
-            .resolve(team)
-            .await
-            .unwrap()
-            .unwrap()
-            .is_alias_of(&bob)
-    );
+    let alias = store.resolve(team).await.unwrap().unwrap();
+    assert!(alias.is_alias_of(&bob));
 }
 
 #[tokio::test]
@@ -176,12 +174,14 @@ async fn a_user_sets_a_rule_again_that_an_older_version_has_removed() {
         ];
         cluster.model.query(Cql::PutItem.text(), &removal);
         cluster.pass(days * DAY).await;
+
         let store = cluster.server(0).await.store;
         let rule = Items::from([("vacation".to_owned(), b"away".to_vec())]);
         store
             .put_items_by(Author::User, set.clone(), rule.clone())
             .await
             .unwrap();
+
         assert_eq!(
             store.items(set, ReadScope::Local).await.unwrap(),
             rule,
@@ -205,7 +205,10 @@ fn rights(role: Role, letters: &str) -> Rights {
 
 #[tokio::test]
 async fn what_a_change_of_permissions_merely_keeps_undoes_nothing() {
-    let (low, high) = (Role::ReadOnly, Role::HelpDesk);
+    let low = Role::ReadOnly;
+    let high = Role::HelpDesk;
+
+    // A history has the rights before the cut, as set on each side, and after healing.
     for (history, names_role) in [
         ([(low, "*"), (low, "a"), (high, "*"), (high, "a")], true),
         ([(low, "a"), (low, "*"), (high, "a"), (high, "a")], true),
@@ -220,44 +223,48 @@ async fn what_a_change_of_permissions_merely_keeps_undoes_nothing() {
         let [before, first, second, healed] = history.map(|(role, letters)| rights(role, letters));
         let cluster = TestCluster::new(7, TWO_BY_FOUR);
         let servers = [cluster.server(0).await, cluster.server(1).await];
-        let [here, there] = servers.map(|it| it.services().admins);
-        let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+        let [here, there] = servers.map(|server| server.services().admins);
+        let owner = &Principal::owner();
+        let name = || "alice".parse().unwrap();
         let password = Secret::new("long enough".to_owned());
-        here.add(by, name(), password, before).await.unwrap();
+        here.add(owner, name(), password, before).await.unwrap();
+
         cluster.model.cut(1);
-        here.set_rights(by, &name(), first).await.unwrap();
+        here.set_rights(owner, &name(), first).await.unwrap();
         if names_role {
-            there.set_rights(by, &name(), second).await.unwrap();
+            there.set_rights(owner, &name(), second).await.unwrap();
         } else {
-            there.set_domains(by, &name(), second).await.unwrap();
+            there.set_domains(owner, &name(), second).await.unwrap();
         }
         cluster.model.calm();
         cluster.pass(Duration::from_mins(2)).await;
-        let found = here.administrator(by, &name()).await.unwrap().rights;
-        assert_eq!(found, healed, "{history:?}");
+
+        let actual = here.administrator(owner, &name()).await.unwrap().rights;
+        assert_eq!(actual, healed, "{history:?}");
     }
 }
 
 #[tokio::test]
 async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() {
     let cluster = TestCluster::new(6, TWO_BY_FOUR);
-    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
-    let (by, password) = (&Principal::owner(), || {
-        Secret::new("long enough".to_owned())
-    });
-    let (old, new) = (|| "old".parse().unwrap(), || "new".parse().unwrap());
+    let [here, there] =
+        [cluster.server(0).await, cluster.server(1).await].map(|server| server.services());
+    let owner = &Principal::owner();
+    let password = || Secret::new("long enough".to_owned());
+    let old = || "old".parse().unwrap();
+    let new = || "new".parse().unwrap();
     here.administration
         .add_domain(domain('c'), None)
         .await
         .unwrap();
     here.admins
-        .add(by, old(), password(), rights(Role::ReadOnly, "abc"))
+        .add(owner, old(), password(), rights(Role::ReadOnly, "abc"))
         .await
         .unwrap();
 
     cluster.model.cut(1);
     here.admins
-        .set_rights(by, &old(), rights(Role::ReadOnly, "ac"))
+        .set_rights(owner, &old(), rights(Role::ReadOnly, "ac"))
         .await
         .unwrap();
     here.administration
@@ -266,47 +273,60 @@ async fn no_login_keeps_a_domain_that_the_other_side_has_withdrawn_or_removed() 
         .unwrap();
     there
         .admins
-        .set_rights(by, &old(), rights(Role::HelpDesk, "abc"))
+        .set_rights(owner, &old(), rights(Role::HelpDesk, "abc"))
         .await
         .unwrap();
     there
         .admins
-        .add(by, new(), password(), rights(Role::HelpDesk, "ac"))
+        .add(owner, new(), password(), rights(Role::HelpDesk, "ac"))
         .await
         .unwrap();
-    let again = here.administration.add_domain(domain('c'), None).await;
-    assert!(again.is_err(), "the next customer would get their logins");
+    let second_addition = here.administration.add_domain(domain('c'), None).await;
+    assert!(
+        second_addition.is_err(),
+        "the next customer would get their logins"
+    );
     cluster.model.calm();
     cluster.pass(Duration::from_mins(2)).await;
 
-    let found = async |name| there.admins.administrator(by, &name).await.unwrap().rights;
-    assert_eq!(found(old()).await, rights(Role::HelpDesk, "a"));
+    let rights_of = async |name| {
+        there
+            .admins
+            .administrator(owner, &name)
+            .await
+            .unwrap()
+            .rights
+    };
+    assert_eq!(rights_of(old()).await, rights(Role::HelpDesk, "a"));
     here.administration
         .add_domain(domain('c'), None)
         .await
         .unwrap();
-    assert_eq!(found(new()).await, rights(Role::HelpDesk, "a"));
+    assert_eq!(rights_of(new()).await, rights(Role::HelpDesk, "a"));
+
     for granted in [
         rights(Role::HelpDesk, "bc"),
         Rights::all(),
         rights(Role::HelpDesk, "ab"),
     ] {
         here.admins
-            .set_rights(by, &old(), granted.clone())
+            .set_rights(owner, &old(), granted.clone())
             .await
             .unwrap();
-        assert_eq!(found(old()).await, granted);
+        assert_eq!(rights_of(old()).await, granted);
     }
 }
 
 #[tokio::test]
 async fn ending_sessions_undoes_no_password_during_an_upgrade() {
     let cluster = TestCluster::upgrading(7, TWO_BY_FOUR);
-    let (here, there) = (cluster.server(0).await, cluster.server(1).await);
+    let here = cluster.server(0).await;
+    let there = cluster.server(1).await;
     let ann = here.account("ann").await;
+
     cluster.model.cut(1);
-    let new = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
-    here.store.change_credentials(ann, new).await.unwrap();
+    let change = Change::set_password(Credentials::of_hash("new"), 1, UnixTime::from_micros(0));
+    here.store.change_credentials(ann, change).await.unwrap();
     there
         .services()
         .administration
@@ -315,24 +335,18 @@ async fn ending_sessions_undoes_no_password_during_an_upgrade() {
         .unwrap();
     cluster.model.calm();
     cluster.pass(Duration::from_mins(2)).await;
-    assert_eq!(
-        there
-            .store
-            .account(ann)
-            .await
-            .unwrap()
-            .unwrap()
-            .1
-            .password_hash,
-        "new"
-    );
+
+    let (_, credentials) = there.store.account(ann).await.unwrap().unwrap();
+    assert_eq!(credentials.password_hash, "new");
 }
 
 #[tokio::test]
 async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn() {
     let cluster = TestCluster::new(8, TWO_BY_FOUR);
-    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
-    let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+    let [here, there] =
+        [cluster.server(0).await, cluster.server(1).await].map(|server| server.services());
+    let owner = &Principal::owner();
+    let name = || "alice".parse().unwrap();
     for letter in ['a', 'c'] {
         here.administration
             .add_domain(domain(letter), None)
@@ -341,9 +355,15 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
     }
     let password = Secret::new("long enough".to_owned());
     here.admins
-        .add(by, name(), password.clone(), rights(Role::HelpDesk, "ab"))
+        .add(
+            owner,
+            name(),
+            password.clone(),
+            rights(Role::HelpDesk, "ab"),
+        )
         .await
         .unwrap();
+
     let far = cluster.server(1).await.store;
     let team = |letter| address("team").with_domain(domain(letter));
     let targets = vec![address("ann"), address("spy")];
@@ -356,10 +376,10 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
     far.change_alias(team('a'), removal).await.unwrap();
     let lock_out = DomainEntry::IS_DISABLED.set(true);
     far.change_record(&domain('a'), lock_out).await.unwrap();
-    let left = rights(Role::HelpDesk, "b");
+    let remaining_rights = rights(Role::HelpDesk, "b");
     there
         .admins
-        .set_rights(by, &name(), left.clone())
+        .set_rights(owner, &name(), remaining_rights.clone())
         .await
         .unwrap();
     there
@@ -369,49 +389,55 @@ async fn just_after_a_cut_no_command_builds_on_what_the_other_side_has_withdrawn
         .unwrap();
     cluster.model.calm();
     cluster.model.finish_gossip();
+
     // A new process has nothing to heal.
     let here = cluster.server(0).await.services();
-    let stale = here.administration.targets_of(&team('a')).await.unwrap();
-    assert_eq!(stale.len(), 2);
+    let stale_targets = here.administration.targets_of(&team('a')).await.unwrap();
+    assert_eq!(stale_targets.len(), 2);
 
-    let (address, password) = (
-        "new@c.example".parse().unwrap(),
-        NewPassword::Clear(password),
-    );
-    let added = here.administration.add_account(&address, password).await;
+    let address = "new@c.example".parse().unwrap();
+    let password = NewPassword::Clear(password);
+    let addition = here.administration.add_account(&address, password).await;
     assert!(
-        matches!(added, Err(AdministrationError::NoSuchDomain(_))),
-        "{added:?}"
+        matches!(addition, Err(AdministrationError::NoSuchDomain(_))),
+        "{addition:?}"
     );
+
     here.administration
         .rename_domain(&domain('a'), domain('z'))
         .await
         .unwrap();
     cluster.pass(Duration::from_mins(2)).await;
     assert_eq!(
-        here.admins.administrator(by, &name()).await.unwrap().rights,
-        left
+        here.admins
+            .administrator(owner, &name())
+            .await
+            .unwrap()
+            .rights,
+        remaining_rights
     );
     let targets = here.administration.targets_of(&team('z')).await.unwrap();
-    assert_eq!(targets, stale[..1]);
-    let renamed = far.get_record::<DomainEntry>(&domain('z')).await.unwrap();
-    assert!(renamed.unwrap().is_disabled);
+    assert_eq!(targets, stale_targets[..1]);
+    let new_domain = far.get_record::<DomainEntry>(&domain('z')).await.unwrap();
+    assert!(new_domain.unwrap().is_disabled);
 }
 
 #[tokio::test]
 async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_second_factor() {
     let cluster = TestCluster::new(9, TWO_BY_FOUR);
-    let [here, there] = [cluster.server(0).await, cluster.server(1).await].map(|it| it.services());
-    let (by, name) = (&Principal::owner(), || "alice".parse().unwrap());
+    let [here, there] =
+        [cluster.server(0).await, cluster.server(1).await].map(|server| server.services());
+    let owner = &Principal::owner();
+    let name = || "alice".parse().unwrap();
     let password = || Secret::new("long enough".to_owned());
     here.admins
-        .add(by, name(), password(), Rights::all())
+        .add(owner, name(), password(), Rights::all())
         .await
         .unwrap();
-    let first = here.admins.administrator(by, &name()).await.unwrap();
+    let administrator = here.admins.administrator(owner, &name()).await.unwrap();
     let alice = Principal {
         identity: AdminIdentity::Administrator(name()),
-        password_epoch: Some(first.password_epoch()),
+        password_epoch: Some(administrator.password_epoch()),
         ..Principal::owner()
     };
     let add_token = |label| {
@@ -424,7 +450,7 @@ async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_secon
 
     cluster.model.cut(1);
     here.admins
-        .set_password(by, &name(), password())
+        .set_password(owner, &name(), password())
         .await
         .unwrap();
     add_token("stolen").await.unwrap();
@@ -450,11 +476,17 @@ async fn the_withdrawn_password_of_an_administrator_leaves_no_token_and_no_secon
             .set_own_password(&alice, password())
             .await
             .unwrap_err();
-        let tokens = admins.tokens(by).await.unwrap();
-        assert!(tokens.iter().map(|it| &it.label).eq(["seen"]), "{tokens:?}");
-        let found = admins.administrator(by, &name()).await.unwrap();
-        assert!(found.second_factor.is_none());
-        admins.set_password(by, &name(), password()).await.unwrap();
+        let tokens = admins.tokens(owner).await.unwrap();
+        assert!(
+            tokens.iter().map(|token| &token.label).eq(["seen"]),
+            "{tokens:?}"
+        );
+        let administrator = admins.administrator(owner, &name()).await.unwrap();
+        assert!(administrator.second_factor.is_none());
+        admins
+            .set_password(owner, &name(), password())
+            .await
+            .unwrap();
     }
 }
 
@@ -463,12 +495,14 @@ async fn a_new_name_in_a_domain_that_the_other_side_has_removed_is_refused_for_t
     for is_alias in [false, true] {
         let cluster = TestCluster::new(10, TWO_BY_FOUR);
         let far = cluster.server(1).await;
-        let (ann, there) = (address("ann"), far.services().administration);
+        let ann = address("ann");
+        let there = far.services().administration;
         for name in [ann.domain().clone(), domain('c')] {
             there.add_domain(name, None).await.unwrap();
         }
         far.account("ann").await;
         cluster.pass(Duration::from_mins(2)).await;
+
         cluster.model.set_hints(false);
         cluster.model.cut(1);
         there.remove_domain(domain('c')).await.unwrap();
@@ -477,11 +511,11 @@ async fn a_new_name_in_a_domain_that_the_other_side_has_removed_is_refused_for_t
         cluster.model.finish_gossip();
 
         let here = cluster.server(0).await.services().administration;
-        let new = ann.with_domain(domain('c'));
+        let new_address = ann.with_domain(domain('c'));
         let refusal = if is_alias {
-            here.add_alias(&new, vec![ann]).await.unwrap_err()
+            here.add_alias(&new_address, vec![ann]).await.unwrap_err()
         } else {
-            here.rename_account(&ann, &new).await.unwrap_err()
+            here.rename_account(&ann, &new_address).await.unwrap_err()
         };
         assert!(
             matches!(refusal, AdministrationError::NoSuchDomain(_)),

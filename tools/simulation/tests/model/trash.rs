@@ -1,4 +1,4 @@
-//! The trash in cuts, under scrubs, and beside other removals.
+//! The trash during cuts, scrubs and concurrent removals.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use crate::support::{STORE_TIMEOUT, TWO_BY_FOUR, TestCluster, TestServer, new_ac
 const DAY: Duration = Duration::from_hours(24);
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// Next to its row, in chunks, and shared with an owner who has removed it.
+/// The sizes of three bodies: one stored next to its row, one in chunks, and one shared with
+/// another owner who has removed the message.
 const SIZES: [usize; 3] = [1_000, 140_000, 150_000];
 
 /// A server in each data center, and a mailbox with a message of each kind.
@@ -31,10 +32,9 @@ impl Site {
         let cluster = TestCluster::new(1, TWO_BY_FOUR);
         cluster.model.set_hints(false);
         let servers = [cluster.server(0).await, cluster.server(1).await];
-        let (ann, bob) = (
-            servers[0].account("ann").await,
-            servers[0].account("bob").await,
-        );
+        let ann = servers[0].account("ann").await;
+        let bob = servers[0].account("bob").await;
+
         let mut ids = Vec::new();
         for (owners, size) in [&[ann][..], &[ann], &[ann, bob]].into_iter().zip(SIZES) {
             ids.push(servers[0].deliver(owners, size).await);
@@ -43,6 +43,7 @@ impl Site {
         for server in &servers {
             assert_eq!(server.list(ann).await.unwrap(), ids);
         }
+
         Self {
             cluster,
             servers,
@@ -64,28 +65,28 @@ impl Site {
             .map(drop)
     }
 
-    /// Purges as a pass would after this many days.
+    /// Purges the messages that will have expired after this many days; returns their number.
     async fn expire(&self, days: u32) -> StoreResult<u64> {
-        let (store, now) = (
-            &self.servers[0].store,
-            self.cluster.clock.wall().after(DAY * days),
-        );
-        let purged = store
+        let store = &self.servers[0].store;
+        let now = self.cluster.clock.wall().after(DAY * days);
+        let totals = store
             .purge(self.ann, Purge::Expired(now, &|_| true))
             .await?;
         store.settled().await;
-        Ok(purged.messages)
+        Ok(totals.messages)
     }
 
     /// The sizes of the bodies in the trash, the oldest first.
     async fn read(&self, server: usize) -> StoreResult<Vec<usize>> {
-        let (store, mut sizes) = (&self.servers[server].store, Vec::new());
+        let store = &self.servers[server].store;
+        let mut sizes = Vec::new();
         for entry in store.list_trash(self.ann, None, 10).await? {
             let mut body = store.open_trashed(self.ann, entry.key).await?;
-            sizes.insert(0, 0);
+            let mut size = 0;
             while let Some(piece) = body.next().await? {
-                sizes[0] += piece.len();
+                size += piece.len();
             }
+            sizes.insert(0, size);
         }
         Ok(sizes)
     }
@@ -97,6 +98,7 @@ impl Site {
         let scrub = Scrub::open_on(client.connection(), &client.options())
             .await
             .unwrap();
+
         let options = Options {
             begin: Begin::Restart,
             ..Options::default()
@@ -119,13 +121,16 @@ async fn both_sides_of_a_cut_remove_a_message_and_the_later_date_holds() {
     let site = Site::new().await;
     site.cluster.model.cut(1);
     site.cluster.pass(MINUTE).await;
+
     site.trash(1, 5).await.unwrap();
     site.trash(0, 1).await.unwrap();
     site.expire(2).await.unwrap_err();
+
     site.cluster.model.calm();
     site.cluster.pass(MINUTE * 3).await;
     assert_eq!(site.expire(4).await.unwrap(), 0);
     assert_eq!(site.read(0).await.unwrap(), SIZES);
+
     assert_eq!(site.expire(7).await.unwrap(), 3);
     site.cluster.model.repair();
     site.assert_nothing_is_left();
@@ -136,17 +141,19 @@ async fn whichever_request_fails_a_repetition_succeeds_and_a_late_one_brings_not
     let failures = [Failure::Lost, Failure::Late(MINUTE * 5), Failure::TimedOut];
     for (failure, after) in failures
         .into_iter()
-        .flat_map(|it| (0..3).map(move |n| (it, n)))
+        .flat_map(|failure| (0..3).map(move |after| (failure, after)))
     {
         let site = Site::new().await;
         site.servers[0]
             .client
             .inject(Fault::new(failure).after(after));
         site.trash(0, 1).await.unwrap_err();
+
         site.servers[0].client.calm();
         site.servers[1].list(site.ann).await.unwrap();
         site.trash(1, 1).await.unwrap();
         assert_eq!(site.read(1).await.unwrap(), SIZES, "{failure:?} {after}");
+
         site.cluster.pass(MINUTE).await;
         assert_eq!(site.expire(3).await.unwrap(), 3);
         site.cluster.pass(MINUTE * 5).await;
@@ -156,8 +163,11 @@ async fn whichever_request_fails_a_repetition_succeeds_and_a_late_one_brings_not
 
 #[tokio::test]
 async fn a_purge_deletes_a_row_whose_tombstone_has_not_come_with_its_entry() {
-    let (moved, site) = (Site::new().await, Site::new().await);
-    moved.trash(0, 1).await.unwrap();
+    let donor = Site::new().await;
+    let site = Site::new().await;
+    donor.trash(0, 1).await.unwrap();
+
+    // Copies the trash entries of the donor, without the tombstones of its mailbox.
     let buckets = site.cluster.model.query("SELECT bucket FROM mbox", &[]);
     for (table, columns) in [
         ("mbox_trash", "bucket, uid, id, entry"),
@@ -165,7 +175,7 @@ async fn a_purge_deletes_a_row_whose_tombstone_has_not_come_with_its_entry() {
     ] {
         let insert =
             format!("INSERT INTO {table} ({columns}) VALUES (?, ?, ?, ?) USING TIMESTAMP ?");
-        for mut row in moved
+        for mut row in donor
             .cluster
             .model
             .query(&format!("SELECT {columns} FROM {table}"), &[])
@@ -179,6 +189,7 @@ async fn a_purge_deletes_a_row_whose_tombstone_has_not_come_with_its_entry() {
             site.cluster.model.query(&insert, &row);
         }
     }
+
     assert_eq!(site.expire(3).await.unwrap(), 3);
     site.assert_nothing_is_left();
 }
@@ -187,6 +198,7 @@ async fn a_purge_deletes_a_row_whose_tombstone_has_not_come_with_its_entry() {
 async fn scrubs_keep_the_bodies_and_list_a_forgotten_bucket_again() {
     let site = Site::new().await;
     site.trash(0, 30).await.unwrap();
+
     let model = &site.cluster.model;
     for row in model.query(
         "SELECT WRITETIME(used), uid, day, bucket FROM trash_dir",
@@ -198,6 +210,7 @@ async fn scrubs_keep_the_bodies_and_list_a_forgotten_bucket_again() {
         );
     }
     assert_eq!(site.read(1).await.unwrap().len(), 0);
+
     site.scrub_after(10).await;
     site.scrub_after(2).await;
     assert_eq!(site.read(1).await.unwrap(), SIZES);
@@ -214,12 +227,14 @@ async fn the_trash_goes_with_its_account_or_with_the_next_scrub() {
                 .client
                 .inject(Fault::new(Failure::Unavailable).table("trash_dir"));
         }
+
         server
             .store
             .remove_account(new_account("ann").address)
             .await
             .unwrap();
         server.store.settled().await;
+
         if is_interrupted {
             assert_eq!(site.cluster.count("mbox_trash", "id"), 3);
             site.scrub_after(0).await;
@@ -232,20 +247,24 @@ async fn the_trash_goes_with_its_account_or_with_the_next_scrub() {
 async fn a_permanent_removal_on_another_node_leaves_no_part_of_a_message() {
     let site = Site::new().await;
     site.trash(0, 1).await.unwrap();
+
     site.servers[1].remove(site.ann, site.ids.clone()).await;
     site.cluster.pass(MINUTE).await;
     assert_eq!(site.read(0).await.unwrap_err().kind(), ErrorKind::Missing);
+
     site.expire(3).await.unwrap();
     site.assert_nothing_is_left();
 }
 
 #[tokio::test]
 async fn a_removal_takes_two_round_trips() {
-    let (site, round_trip) = (Site::new().await, Duration::from_millis(400));
+    let site = Site::new().await;
+    let round_trip = Duration::from_millis(400);
     site.cluster.model.set_link(Link {
         round_trip,
         rate: None,
     });
+
     let began_at = site.cluster.clock.now();
     site.trash(0, 1).await.unwrap();
     assert!(site.cluster.clock.now().since(began_at) < round_trip * 3);
@@ -255,11 +274,13 @@ async fn a_removal_takes_two_round_trips() {
 async fn the_trash_waits_for_the_end_of_an_upgrade() {
     let cluster = TestCluster::upgrading(1, TWO_BY_FOUR);
     let administration = cluster.server(0).await.services().administration;
-    let refused = administration.set_trash_days(14).await.unwrap_err();
+
+    let refusal = administration.set_trash_days(14).await.unwrap_err();
     assert!(
-        refused.to_string().contains("migrate --finish"),
-        "{refused}"
+        refusal.to_string().contains("migrate --finish"),
+        "{refusal}"
     );
+
     cluster.model.finish_upgrade();
     administration.set_trash_days(14).await.unwrap();
 }
@@ -272,11 +293,13 @@ async fn a_message_that_is_gone_keeps_no_other_one_listed_during_a_cut() {
     site.servers[1].remove(site.ann, vec![rest[0]]).await;
     site.cluster.model.cut(1);
     site.cluster.pass(MINUTE).await;
+
     site.ids = rest;
     assert_eq!(
         site.trash(0, 1).await.unwrap_err().kind(),
         ErrorKind::Indeterminate
     );
+
     assert_eq!(site.servers[0].list(site.ann).await.unwrap(), []);
     assert_eq!(site.read(0).await.unwrap(), [SIZES[0], SIZES[2]]);
 }
@@ -284,13 +307,19 @@ async fn a_message_that_is_gone_keeps_no_other_one_listed_during_a_cut() {
 #[tokio::test]
 async fn a_node_whose_clock_stays_ahead_purges_nothing_early() {
     let site = Site::new().await;
-    let ahead = site.cluster.server_ahead(0, DAY * 20).await;
+    let server_ahead = site.cluster.server_ahead(0, DAY * 20).await;
     site.cluster.pass(MINUTE).await;
     site.trash(1, 14).await.unwrap();
+
     for (days, expected) in [(33, 0), (35, 3)] {
-        let which = Purge::Expired(site.cluster.clock.wall().after(DAY * days), &|_| true);
+        let purge = Purge::Expired(site.cluster.clock.wall().after(DAY * days), &|_| true);
         assert_eq!(
-            ahead.store.purge(site.ann, which).await.unwrap().messages,
+            server_ahead
+                .store
+                .purge(site.ann, purge)
+                .await
+                .unwrap()
+                .messages,
             expected
         );
     }
@@ -299,10 +328,12 @@ async fn a_node_whose_clock_stays_ahead_purges_nothing_early() {
 #[tokio::test]
 async fn a_copy_that_is_removed_after_its_write_has_failed_reaches_the_other_data_center() {
     let mut site = Site::new().await;
-    let (model, receiver) = (&site.cluster.model, site.cluster.server(0).await);
+    let model = &site.cluster.model;
+    let receiver = site.cluster.server(0).await;
     let ben = receiver.account("ben").await;
     model.cut(1);
     site.cluster.pass(MINUTE).await;
+
     receiver
         .client
         .inject(Fault::new(Failure::TimedOut).table("mbox"));
@@ -311,9 +342,11 @@ async fn a_copy_that_is_removed_after_its_write_has_failed_reaches_the_other_dat
         .inject(Fault::new(Failure::Unavailable).statement(Cql::ReadSlot));
     site.ids = vec![receiver.deliver(&[site.ann, ben], 2_000).await];
     site.trash(0, 1).await.unwrap();
+
     receiver.client.calm();
     model.calm();
     site.cluster.pass(MINUTE * 5).await;
+
     model.cut(1);
     assert_eq!(site.read(1).await.unwrap(), [2_000]);
 }

@@ -10,13 +10,14 @@ use crate::support::{TWO_BY_FOUR, TestCluster};
 
 #[tokio::test]
 async fn one_of_the_texts_stays_whole_in_a_mailbox_and_in_the_queue() {
-    let inline = (0..8).map(|more| [1_000 + more, 1_100 - more]);
-    for sizes in inline.chain([[1_000, 40_000], [40_000, 140_000], [140_000, 40_000]]) {
+    let inline_sizes = (0..8).map(|offset| [1_000 + offset, 1_100 - offset]);
+    for sizes in inline_sizes.chain([[1_000, 40_000], [40_000, 140_000], [140_000, 40_000]]) {
         let cluster = TestCluster::new(1, TWO_BY_FOUR);
         let servers = [cluster.sender(0).await, cluster.sender(1).await];
         let ann = servers[0].account("ann").await;
         let [local, remote] =
-            [b"l", b"r"].map(|it| MessageId::of_origin(cluster.clock.wall(), &[it]));
+            [b"l", b"r"].map(|origin| MessageId::of_origin(cluster.clock.wall(), &[origin]));
+
         cluster.model.cut(1);
         cluster.pass(Duration::from_mins(1)).await;
         for (server, size) in servers.iter().zip(sizes) {
@@ -30,18 +31,24 @@ async fn one_of_the_texts_stays_whole_in_a_mailbox_and_in_the_queue() {
         cluster.pass(Duration::from_mins(2)).await;
 
         let reader = cluster.server(0).await;
-        let listed = reader.store.list(ann).await.unwrap();
+        let listing = reader.store.list(ann).await.unwrap();
         let size = reader.read(ann, local).await.unwrap();
         assert_eq!(
-            (listed.len(), listed[0].size),
+            (listing.len(), listing[0].size),
             (1, size as u64),
             "{sizes:?}"
         );
         reader.remove(ann, vec![local]).await;
         assert_eq!(servers[1].list(ann).await.unwrap(), []);
 
-        let queued = reader.store.queue().unwrap().open_queued(remote);
-        let (mut body, mut size) = (queued.await.unwrap(), 0);
+        let mut body = reader
+            .store
+            .queue()
+            .unwrap()
+            .open_queued(remote)
+            .await
+            .unwrap();
+        let mut size = 0;
         while let Some(piece) = body.next().await.unwrap() {
             size += piece.len();
         }

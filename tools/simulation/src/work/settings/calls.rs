@@ -22,7 +22,7 @@ const OF_SERVER: Calls = &[
     (Token, &["POST tokens", "DELETE tokens/*"]),
 ];
 
-/// The first two are not for a domain with accounts.
+/// The first two settings are changed only in the domain that has no accounts.
 const OF_DOMAIN: Calls = &[
     (
         Life,
@@ -127,7 +127,7 @@ mod tests {
 
     use super::*;
 
-    /// The other calls that are no GET, each group with the reason why it is not above.
+    /// The remaining calls other than GET, grouped by the reason why they are not simulated here.
     const OTHER_CALLS: &[&str] = &[
         // They change nothing that nodes share.
         "POST accounts/check",
@@ -175,34 +175,50 @@ mod tests {
         "POST retention/clock",
     ];
 
-    #[test]
-    fn each_call_that_changes_something_is_simulated_or_has_a_reason() {
+    /// The calls that this file names, such as `PUT /v1/aliases/*`.
+    fn listed_calls() -> BTreeSet<String> {
         let subjects = Subject::ALL.into_iter().chain([Subject::NamedAccount(0)]);
         let simulated = subjects.flat_map(calls_of).flat_map(|(_, calls)| *calls);
-        let mut listed = BTreeSet::new();
+
+        let mut calls = BTreeSet::new();
         for call in simulated.chain(OTHER_CALLS) {
             let (methods, path) = call.rsplit_once(' ').unwrap();
-            listed.extend(
+            calls.extend(
                 methods
                     .split(' ')
                     .map(|method| format!("{method} /v1/{path}")),
             );
         }
+        calls
+    }
+
+    /// The calls of the OpenAPI description other than GET, with `*` for each variable.
+    fn served_calls() -> BTreeSet<String> {
         let description = include_str!("../../../../../docs/reference/openapi.json");
         let description: serde_json::Value = serde_json::from_str(description).unwrap();
-        let mut served = BTreeSet::new();
+
+        let mut calls = BTreeSet::new();
         for (path, operations) in description["paths"].as_object().unwrap() {
-            let parts = path
+            let path = path
                 .split('/')
-                .map(|it| if it.starts_with('{') { "*" } else { it });
-            let path = parts.collect::<Vec<_>>().join("/");
+                .map(|part| if part.starts_with('{') { "*" } else { part })
+                .collect::<Vec<_>>()
+                .join("/");
             let methods = operations
                 .as_object()
                 .unwrap()
                 .keys()
-                .filter(|it| *it != "get");
-            served.extend(methods.map(|method| format!("{} {path}", method.to_uppercase())));
+                .filter(|method| *method != "get");
+            calls.extend(methods.map(|method| format!("{} {path}", method.to_uppercase())));
         }
+        calls
+    }
+
+    #[test]
+    fn each_call_that_changes_something_is_simulated_or_has_a_reason() {
+        let listed = listed_calls();
+        let served = served_calls();
+
         let differences: Vec<_> = served.symmetric_difference(&listed).collect();
         assert!(differences.is_empty(), "{differences:?}");
     }

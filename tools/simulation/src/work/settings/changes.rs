@@ -25,7 +25,7 @@ use crate::work::accounts::address;
 /// The value of a switch that is on, and of a member that is there.
 pub(super) const ON: &str = "on";
 
-/// One change, with all that chance decides about it.
+/// One change, with the random choices that define it.
 pub(super) struct Draw<'a> {
     pub(super) server: &'a Server,
     pub(super) subject: Subject,
@@ -57,7 +57,8 @@ impl<'a> Draw<'a> {
         }
     }
 
-    /// A change of one member, or with `""` of the setting, to `value` or to its default.
+    /// Describes the change for the checker: `member` gets `value`, or its default unless `is_on`.
+    /// An empty `member` means the whole setting.
     pub(super) fn change(&self, member: impl Display, value: impl Display) -> Change {
         let value = self.on(value.to_string()).unwrap_or_default();
         let values = Values::from([((self.setting, member.to_string()), value)]);
@@ -67,7 +68,7 @@ impl<'a> Draw<'a> {
         change
     }
 
-    /// Makes [`Self::change`] by this call.
+    /// Runs `call`, and records it for the checker as [`Self::change`] describes it.
     pub(super) async fn set<T>(
         &self,
         member: impl Display,
@@ -106,7 +107,10 @@ impl<'a> Draw<'a> {
     }
 
     async fn change_account(&self) {
-        let (admin, account, to) = (&self.administration, &address(ACCOUNT), target(self.member));
+        let admin = &self.administration;
+        let account = &address(ACCOUNT);
+        let target = target(self.member);
+
         match self.setting {
             Setting::State => {
                 self.set("", ON, admin.set_state(account, self.state()))
@@ -118,20 +122,26 @@ impl<'a> Draw<'a> {
             }
             Setting::Forward => {
                 let change = ForwardingChange {
-                    targets: Some(self.add_or_remove(&to).0),
+                    targets: Some(self.add_or_remove(&target).0),
                     keeps_copy: Some(true),
                 };
-                self.set("", to, admin.set_forwarding(account, change))
+                self.set("", target, admin.set_forwarding(account, change))
                     .await;
             }
             Setting::Deputy if self.is_on => {
-                let (address, until) = (to.clone(), None);
-                self.set(to, ON, admin.add_deputy(account, Deputy { address, until }))
+                let deputy = Deputy {
+                    address: target.clone(),
+                    until: None,
+                };
+                self.set(target, ON, admin.add_deputy(account, deputy))
                     .await;
             }
-            Setting::Deputy => self.set(&to, ON, admin.remove_deputy(account, &to)).await,
+            Setting::Deputy => {
+                self.set(&target, ON, admin.remove_deputy(account, &target))
+                    .await;
+            }
             _ => {
-                let sender = to.with_domain(parse("far.example"));
+                let sender = target.with_domain(parse("far.example"));
                 let (add, remove) = self.add_or_remove(&sender);
                 let call = admin.change_further_senders(account, SendersChange { add, remove });
                 self.set(sender, ON, call).await;
@@ -141,10 +151,15 @@ impl<'a> Draw<'a> {
 
     /// Changes the first or the second part of a limit.
     async fn change_limit(&self) {
-        let (admin, account) = (&self.administration, &address(ACCOUNT));
-        let (domain, part) = (self.subject.domain(), self.member % 2);
-        let [accounts, aliases] = [0, 1].map(|it| (it == part).then_some(self.on(self.number)));
-        let [messages, octets] = [accounts, aliases].map(|it| Some(it?.map(Bound::from)));
+        let admin = &self.administration;
+        let account = &address(ACCOUNT);
+        let domain = self.subject.domain();
+        let part = self.member % 2;
+
+        // `None` leaves a part unchanged, and `Some(None)` resets it.
+        let [accounts, aliases] =
+            [0, 1].map(|index| (index == part).then_some(self.on(self.number)));
+        let [messages, octets] = [accounts, aliases].map(|edit| Some(edit?.map(Bound::from)));
         let quota = QuotaChange { messages, octets };
         let retention = RetentionChange {
             messages,
@@ -161,6 +176,7 @@ impl<'a> Draw<'a> {
             aliases,
             octets: None,
         };
+
         let call = async {
             match (self.setting, self.subject == Subject::Account) {
                 (Setting::Quota, true) => admin.set_quota(account, quota).await,
@@ -176,13 +192,17 @@ impl<'a> Draw<'a> {
     }
 
     async fn change_rule(&self) {
-        let (admin, scope) = (&self.administration, self.subject.scope());
+        let admin = &self.administration;
+        let scope = self.subject.scope();
         let name = format!("s{}.example", self.member);
         let (author, access) = match self.session {
             Some(_) => (RuleAuthor::User, Access::Allow),
             None => (RuleAuthor::Administrator, Access::Block),
         };
-        let (account, text, sender) = (&address(ACCOUNT), self.number.to_string(), parse(&name));
+        let account = &address(ACCOUNT);
+        let text = self.number.to_string();
+        let sender = parse(&name);
+
         match (self.setting, self.is_on) {
             (Setting::Entry, true) => {
                 let entry = InboundEntry {
@@ -204,7 +224,7 @@ impl<'a> Draw<'a> {
             }
             (Setting::Vacation, false) => self.set("", "", admin.end_vacation(account)).await,
             _ => {
-                // The server has a style from its first domain on.
+                // Adding the first domain gives the server a style, so that is its default.
                 let default = (self.subject == Subject::Server).then_some(Marked::Subject);
                 let style = self.on(Marked::Header).or(default);
                 self.set("", ON, admin.set_marked(&scope, style)).await;
@@ -213,18 +233,17 @@ impl<'a> Draw<'a> {
     }
 
     async fn change_domain(&self) {
-        let (admin, name, to) = (
-            &self.administration,
-            self.subject.domain(),
-            target(self.member),
-        );
-        let recipient = self.on(to.clone());
+        let admin = &self.administration;
+        let name = self.subject.domain();
+        let target = target(self.member);
+        let recipient = self.on(target.clone());
+
         match self.setting {
             Setting::Life if self.is_on => {
                 let mut change = self.change("", ON);
                 change
                     .values
-                    .insert(key(Setting::Postmaster), to.to_string());
+                    .insert(key(Setting::Postmaster), target.to_string());
                 change
                     .make(self.server, admin.add_domain(name, recipient))
                     .await;
@@ -240,10 +259,13 @@ impl<'a> Draw<'a> {
                     .await;
             }
             Setting::Postmaster => {
-                self.set("", to, admin.set_postmaster(name, recipient))
+                self.set("", target, admin.set_postmaster(name, recipient))
                     .await;
             }
-            Setting::CatchAll => self.set("", to, admin.set_catch_all(name, recipient)).await,
+            Setting::CatchAll => {
+                self.set("", target, admin.set_catch_all(name, recipient))
+                    .await;
+            }
             Setting::OldServer => {
                 let url = self.on(parse("pop3s://pop.old.example"));
                 self.set("", ON, admin.set_old_server(name, url)).await;
@@ -262,15 +284,19 @@ impl<'a> Draw<'a> {
     }
 
     async fn change_alias(&self) {
-        let (admin, alias, to) = (&self.administration, &address(ALIAS), target(self.member));
+        let admin = &self.administration;
+        let alias = &address(ALIAS);
+        let target = target(self.member);
         let mut change = TargetsChange::default();
+
         match self.setting {
             Setting::Life if self.is_on => self.add_alias().await,
             Setting::Life => self.set("", "", admin.remove_alias(alias)).await,
             Setting::TargetList => self.replace_targets().await,
             Setting::Target => {
-                (change.add, change.remove) = self.add_or_remove(&to);
-                self.set(to, ON, admin.change_alias(alias, change)).await;
+                (change.add, change.remove) = self.add_or_remove(&target);
+                self.set(target, ON, admin.change_alias(alias, change))
+                    .await;
             }
             _ => {
                 change.senders = Some(self.on(AliasSenders::LoggedIn).unwrap_or_default());
@@ -279,17 +305,19 @@ impl<'a> Draw<'a> {
         }
     }
 
-    /// One target is unique, so that the command fails if the alias exists.
+    /// Adds the alias. One target is unique, so that the command fails if the alias exists.
     async fn add_alias(&self) {
         let targets = vec![
             target(self.member),
             address(&format!("t0+{}@{DOMAIN}", self.number)),
         ];
         let mut change = self.change("", ON);
-        let members = targets.iter().map(|it| (Setting::Target, it.to_string()));
-        change
-            .values
-            .extend(members.map(|member| (member, ON.to_owned())));
+        for target in &targets {
+            change
+                .values
+                .insert((Setting::Target, target.to_string()), ON.to_owned());
+        }
+
         let alias = address(ALIAS);
         let call = self.administration.add_alias(&alias, targets);
         let (_, command) = change.make(self.server, call).await;
@@ -298,35 +326,44 @@ impl<'a> Draw<'a> {
             .check(|checker| checker.settings.check_needs_all(&command));
     }
 
-    /// The call adds the alias if it is missing, and its reply does not tell.
+    /// Replaces all targets. The call also adds a missing alias, without saying so in its reply.
     async fn replace_targets(&self) {
-        let (alias, to) = (address(ALIAS), target(self.member));
-        let values = Values::from([((Setting::Target, to.to_string()), ON.to_owned())]);
+        let alias = address(ALIAS);
+        let target = target(self.member);
+        let values = Values::from([((Setting::Target, target.to_string()), ON.to_owned())]);
         let mut change = Change::new(self.server, self.subject, values);
         change.is_replacement = true;
+
         let mut addition = change.clone();
         addition.values.insert(key(Setting::Life), ON.to_owned());
-        let addition = self.server.run().checker().settings.begun(addition);
+        let addition_number = self.server.run().checker().settings.begun(addition);
+
         change.may_reset = vec![Setting::Target];
         let call = self
             .administration
-            .put_alias(&alias, AliasChange::from(vec![to]));
+            .put_alias(&alias, AliasChange::from(vec![target]));
         let (_, command) = change.make(self.server, call).await;
         self.server
             .run()
             .checker()
             .settings
-            .may_have_added(addition, command);
+            .may_have_added(addition_number, command);
     }
 
     async fn change_server(&self) {
-        let (admin, to) = (&self.administration, target(self.member));
+        let admin = &self.administration;
+        let target = target(self.member);
         let client = RelayClient::Network(parse("198.51.100.0/24"));
+
         match self.setting {
-            Setting::Relay if self.is_on => self.set("", &to, admin.set_relay(&client, &to)).await,
+            Setting::Relay if self.is_on => {
+                self.set("", &target, admin.set_relay(&client, &target))
+                    .await;
+            }
             Setting::Relay => self.set("", "", admin.remove_relay(&client)).await,
             _ => {
-                let (queue, provider) = (self.server.queue(), format!("s{}.example", self.member));
+                let queue = self.server.queue();
+                let provider = format!("s{}.example", self.member);
                 self.set(&provider, ON, queue.set_paused(&provider, self.is_on))
                     .await;
             }

@@ -16,7 +16,7 @@ use crate::work::outcome;
 
 /// The error of a command.
 pub(crate) trait Failure: Error {
-    /// Whether it says that nothing was changed.
+    /// Whether the error says that nothing was changed.
     fn is_refusal(&self) -> bool;
 }
 
@@ -57,7 +57,7 @@ impl Change {
         }
     }
 
-    /// Makes the change by this call; returns its answer, and the command with its fate.
+    /// Runs `call` and records it as this change. Returns its result and the ended command.
     pub(crate) async fn make<T>(
         self,
         server: &Server,
@@ -65,6 +65,7 @@ impl Change {
     ) -> (Option<T>, Command) {
         let run = server.run();
         let number = run.checker().settings.begun(self.clone());
+
         let (result, reply) = server.acknowledged(Box::pin(call)).await;
         let fate = match &result {
             Ok(_) if reply.is_everywhere => Fate::Everywhere,
@@ -73,28 +74,35 @@ impl Change {
             Err(_) => Fate::Uncertain,
         };
         let command = self.command.ended(server, fate);
+
         let author = if command.is_by_user {
             "user"
         } else {
             "administrator"
         };
-        let (subject, values, outcome) = (self.subject, self.values, outcome(&result));
+        let Self {
+            subject, values, ..
+        } = self;
+        let outcome = outcome(&result);
         run.history.note(format_args!(
             "{author}: {subject:?} {values:?}: {outcome} ({fate:?})"
         ));
+
         run.checker().settings.ended(number, command.clone());
         (result.ok(), command)
     }
 }
 
 impl Command {
-    /// The command with its reply of now. The clock may have been set meanwhile.
+    /// Ends the command now. Its clock range allows for a jump of the node's clock meanwhile.
     pub(super) fn ended(self, server: &Server, fate: Fate) -> Self {
         let period = *self.period.start()..=server.run().now();
         let duration = period.end().saturating_sub(*period.start());
-        let (first, last) = (*self.clock.start(), server.launch.clock.wall());
+        let began_at = *self.clock.start();
+        let ended_at = server.launch.clock.wall();
+
         Self {
-            clock: first.min(last.before(duration))..=last.max(first.after(duration)),
+            clock: began_at.min(ended_at.before(duration))..=ended_at.max(began_at.after(duration)),
             period,
             fate,
             ..self

@@ -50,14 +50,19 @@ pub(super) async fn is_accepted(server: &Server, login: AdminLoginAttempt) -> bo
 }
 
 pub(super) async fn redeem(server: &Server, code: &str) -> bool {
-    let (name, code) = (ADMINISTRATOR.to_owned(), Secret::new(code.to_owned()));
+    let name = ADMINISTRATOR.to_owned();
+    let code = Secret::new(code.to_owned());
     is_accepted(server, AdminLoginAttempt::SecondFactor { name, code }).await
 }
 
 /// The listed tokens of the administrator, or those without an owner.
 pub(super) async fn tokens(server: &Server, subject: Subject) -> Vec<Token> {
-    let tokens = server.services.admins.tokens(&Principal::owner()).await;
-    let mut tokens = tokens.unwrap_or_default();
+    let mut tokens = server
+        .services
+        .admins
+        .tokens(&Principal::owner())
+        .await
+        .unwrap_or_default();
     tokens.retain(|token| token.owner.is_some() == (subject == Subject::Administrator));
     tokens
 }
@@ -75,7 +80,8 @@ impl Draw<'_> {
         use Setting as S;
         match (self.subject, self.setting) {
             (Subject::Administrator, S::Password | S::Rights | S::SecondFactor) => {
-                (self.principal, self.session) = (administrator(), Some(String::new()));
+                self.principal = administrator();
+                self.session = Some(String::new());
             }
             (
                 Subject::Account,
@@ -87,7 +93,9 @@ impl Draw<'_> {
 
     /// Tries all passwords, as a thief would who has known each of them.
     async fn open_session(&mut self) {
-        let (server, page) = (self.server, &self.server.services.user_page);
+        let server = self.server;
+        let page = &server.services.user_page;
+
         for value in passwords(server, self.subject) {
             let mut login = Change::new(server, self.subject, Values::new());
             let Ok(token) = page
@@ -96,9 +104,12 @@ impl Draw<'_> {
             else {
                 continue;
             };
+
             if let Ok(Some(session)) = page.resume(&token).await {
                 self.administration.act_for(&session.identity());
-                (self.session, login.session) = (Some(value.clone()), Some(value));
+                self.session = Some(value.clone());
+
+                login.session = Some(value);
                 login.command.is_by_user = true;
                 login.command = login.command.ended(server, Fate::Uncertain);
                 server
@@ -112,27 +123,33 @@ impl Draw<'_> {
         }
     }
 
+    /// Stores a secret that a command has returned, so that it can be tried after healing.
     fn remember(&self, member: String, secret: Option<Secret>) {
-        let secret = secret.map(|it| ((self.setting, member), it.expose().to_owned()));
-        self.server.run().checker().settings.secrets.extend(secret);
+        if let Some(secret) = secret {
+            let secrets = &mut self.server.run().checker().settings.secrets;
+            secrets.insert((self.setting, member), secret.expose().to_owned());
+        }
     }
 
     pub(super) async fn change_credentials(mut self) {
         self.is_on |= self.setting == Setting::Password;
-        let (admin, account) = (&self.administration, &address(ACCOUNT));
+        let admin = &self.administration;
+        let account = &address(ACCOUNT);
         let name = self.number.to_string();
+
         match self.setting {
             Setting::Password => {
                 let text = password_text(&name);
                 // The next login upgrades such a hash.
                 let hash = format!("{{SHA256.HEX}}{}", hex(&Sha256::digest(&text)));
                 let is_hash = self.session.is_none() && self.member == 0;
-                let new = if is_hash {
+                let new_password = if is_hash {
                     NewPassword::Hash(hash)
                 } else {
                     password(&text)
                 };
-                self.set("", name, admin.set_password(account, new)).await;
+                self.set("", name, admin.set_password(account, new_password))
+                    .await;
             }
             Setting::Sessions => self.set("", "", admin.end_sessions(account)).await,
             _ if self.is_on => {
@@ -141,8 +158,8 @@ impl Draw<'_> {
                 self.remember(name, secret);
             }
             _ => {
-                let all = admin.app_passwords(account).await.unwrap_or_default();
-                if let Some(app) = all.get(self.member).or(all.last()) {
+                let apps = admin.app_passwords(account).await.unwrap_or_default();
+                if let Some(app) = apps.get(self.member).or(apps.last()) {
                     self.set(&app.name, "", admin.remove_app_password(account, &app.name))
                         .await;
                 }
@@ -152,28 +169,36 @@ impl Draw<'_> {
 
     pub(super) async fn change_administrator(mut self) {
         self.is_on |= self.setting == Setting::Password;
-        let (admins, by) = (&self.server.services.admins, &self.principal);
-        let (name, value) = (parse::<AdminName>(ADMINISTRATOR), self.number.to_string());
+        let admins = &self.server.services.admins;
+        let principal = &self.principal;
+        let name = parse::<AdminName>(ADMINISTRATOR);
+        let value = self.number.to_string();
         let secret = Secret::new(password_text(&value));
+
         match (self.setting, self.is_on) {
             (Setting::Life, true) => {
                 let mut change = self.change("", ON);
                 change.values.insert(key(Setting::Password), value);
                 change
-                    .make(self.server, admins.add(by, name, secret, Rights::all()))
+                    .make(
+                        self.server,
+                        admins.add(principal, name, secret, Rights::all()),
+                    )
                     .await;
             }
             (Setting::Life, false) => {
                 let mut change = self.change("", "");
                 // A removal that fails may have revoked the tokens.
                 change.may_reset = vec![Setting::Token];
-                change.make(self.server, admins.remove(by, &name)).await;
+                change
+                    .make(self.server, admins.remove(principal, &name))
+                    .await;
             }
             (Setting::Password, _) => {
                 let mut change = self.change("", value);
                 change.may_reset = vec![Setting::SecondFactor];
                 change
-                    .make(self.server, admins.set_password(by, &name, secret))
+                    .make(self.server, admins.set_password(principal, &name, secret))
                     .await;
             }
             (Setting::Rights, is_restricted) => {
@@ -183,10 +208,11 @@ impl Draw<'_> {
                     Role::Full
                 };
                 let rights = Rights::of_role(role, DomainAccess::All);
-                self.set("", ON, admins.set_rights(by, &name, rights)).await;
+                self.set("", ON, admins.set_rights(principal, &name, rights))
+                    .await;
             }
             (Setting::SecondFactor, false) => {
-                self.set("", "", admins.remove_second_factor(by, &name))
+                self.set("", "", admins.remove_second_factor(principal, &name))
                     .await;
             }
             (Setting::SecondFactor, true) => self.set_up_second_factor().await,
@@ -196,25 +222,29 @@ impl Draw<'_> {
     }
 
     async fn change_token(&self) {
-        let (admins, label) = (&self.server.services.admins, self.number.to_string());
-        let by = match self.subject {
+        let admins = &self.server.services.admins;
+        let label = self.number.to_string();
+        let principal = match self.subject {
             Subject::Administrator => administrator(),
             _ => Principal::owner(),
         };
+
         if self.is_on {
-            let call = admins.add_token(&by, &label, Rights::all(), TOKEN_TTL);
+            let call = admins.add_token(&principal, &label, Rights::all(), TOKEN_TTL);
             let (token, _) = self.change(&label, ON).make(self.server, call).await;
             self.remember(label, token.map(|token| token.text));
         } else if let Some(token) = tokens(self.server, self.subject).await.pop() {
-            self.set(&token.label, "", admins.revoke(&by, &token.id))
+            self.set(&token.label, "", admins.revoke(&principal, &token.id))
                 .await;
         }
     }
 
-    /// Administrators always do this for themselves.
+    /// Sets up a second factor. This counts as a user's change, since only its owner can make it.
     async fn set_up_second_factor(mut self) {
-        (self.setting, self.is_on) = (Setting::SecondFactor, true);
+        self.setting = Setting::SecondFactor;
+        self.is_on = true;
         self.session = Some(String::new());
+
         let text = format!("{:020}", self.number);
         let secret = totp_rs::Secret::new_stack(text.as_bytes().try_into().expect("20 digits"));
         let key = SecondFactorKey::from_base32(&secret.to_base32()).expect("a key");
@@ -225,22 +255,25 @@ impl Draw<'_> {
         let code = app
             .generate(self.server.launch.clock.wall().as_secs())
             .to_string();
-        let (by, name) = (administrator(), parse(ADMINISTRATOR));
+
+        let principal = administrator();
+        let name = parse(ADMINISTRATOR);
         let call = self
             .server
             .services
             .admin_logins
             .second_factors()
-            .confirm(&by, &name, &key, &code);
+            .confirm(&principal, &name, &key, &code);
         let (codes, _) = self.change("", text).make(self.server, call).await;
-        let codes = codes.into_iter().flatten();
-        let unused = codes.map(|it| {
-            (
-                (Setting::RecoveryCode, it.expose().to_owned()),
+
+        // A recovery code is stored with its state, which is empty until the code is used.
+        let secrets = &mut self.server.run().checker().settings.secrets;
+        for code in codes.into_iter().flatten() {
+            secrets.insert(
+                (Setting::RecoveryCode, code.expose().to_owned()),
                 String::new(),
-            )
-        });
-        self.server.run().checker().settings.secrets.extend(unused);
+            );
+        }
     }
 
     /// Logs in with an unused code. If none works, a second factor is set up.
@@ -255,6 +288,7 @@ impl Draw<'_> {
                 return self.remember(code, Some(Secret::new(USED.to_owned())));
             }
         }
+
         self.set_up_second_factor().await;
     }
 }

@@ -30,7 +30,7 @@ const ADMINISTRATOR: &str = "operator";
 /// Number of the members that sets can have, such as the targets of the alias.
 const MEMBERS: usize = 3;
 
-/// What has settings.
+/// The owner of settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subject {
     Server,
@@ -81,7 +81,7 @@ pub(crate) enum Setting {
 }
 
 impl Subject {
-    /// Those that [`set_up`] creates.
+    /// The subjects that [`set_up`] creates.
     pub(crate) const ALL: [Self; 6] = [
         Self::Server,
         Self::LastingDomain,
@@ -92,12 +92,10 @@ impl Subject {
     ];
 
     fn domain(self) -> cassmail_mail::Domain {
-        let is_spare = self == Self::SpareDomain;
-        parse(if is_spare {
-            SPARE_DOMAIN
-        } else {
-            LASTING_DOMAIN
-        })
+        match self {
+            Self::SpareDomain => parse(SPARE_DOMAIN),
+            _ => parse(LASTING_DOMAIN),
+        }
     }
 
     fn scope(self) -> RulesScope {
@@ -118,30 +116,35 @@ fn target(member: usize) -> Address {
     address(&format!("t{member}@{DOMAIN}"))
 }
 
-/// The settings that one run changes: some of those of one or two subjects.
+/// Chooses the settings that a run changes: a few settings of one or two subjects.
 pub(crate) fn choose(random: &mut Random) -> Vec<(Subject, Setting)> {
-    // Otherwise a user and an administrator would rarely have the last changes of one setting.
+    // Some runs change only settings that users and administrators share. Otherwise the two would
+    // rarely compete for the last change of a setting.
     if random.clone().fork().percent(20) {
-        let shared = [
+        let shared_settings = [
             Setting::Forward,
             Setting::Marked,
             Setting::Vacation,
             Setting::Entry,
         ];
-        return shared.map(|setting| (Subject::Account, setting)).into();
+        return shared_settings
+            .map(|setting| (Subject::Account, setting))
+            .into();
     }
-    let mut chosen = Vec::new();
+
+    let mut selection = Vec::new();
     for _ in 0..random.between(1, 2) {
-        let any = random.pick(&Subject::ALL);
-        let subject = random.weighted(&[(3, any), (1, Subject::Account)]);
+        let any_subject = random.pick(&Subject::ALL);
+        let subject = random.weighted(&[(3, any_subject), (1, Subject::Account)]);
         let settings = calls::settings_of(subject);
-        chosen.extend((0..random.between(2, 6)).map(|_| (subject, random.pick(&settings))));
+        selection.extend((0..random.between(2, 6)).map(|_| (subject, random.pick(&settings))));
+
         if subject == Subject::Account && random.percent(50) {
             let logins = [Setting::Password, Setting::AppPassword, Setting::Sessions];
-            chosen.extend(logins.map(|setting| (subject, setting)));
+            selection.extend(logins.map(|setting| (subject, setting)));
         }
     }
-    chosen
+    selection
 }
 
 /// Creates all subjects.
@@ -155,19 +158,26 @@ pub(crate) async fn set_up(server: &Server) -> Result<(), AdministrationError> {
             .add_account(&account, password(PASSWORD))
             .await?;
     }
+
     for subject in [Subject::SpareDomain, Subject::Alias, Subject::Administrator] {
         Box::pin(Draw::new(server, subject, Setting::Life).perform()).await;
     }
     Ok(())
 }
 
-/// Gives a setting any value.
-pub(super) async fn change(server: &Server, what: (Subject, Setting), random: &mut Random) {
-    let mut draw = Draw::new(server, what.0, what.1);
+/// Gives a setting a random value.
+pub(super) async fn change(
+    server: &Server,
+    subject: Subject,
+    setting: Setting,
+    random: &mut Random,
+) {
+    let mut draw = Draw::new(server, subject, setting);
     draw.member = random.below(MEMBERS);
     // Users can do little while they are locked out.
-    let locks_out = matches!(what.1, Setting::State | Setting::Logins);
+    let locks_out = matches!(setting, Setting::State | Setting::Logins);
     draw.is_on = random.percent(if locks_out { 35 } else { 60 });
+
     if random.percent(50) {
         Box::pin(draw.act_as_user()).await;
     }

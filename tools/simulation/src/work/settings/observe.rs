@@ -36,9 +36,9 @@ pub(crate) async fn check(server: &Server, subject: Subject) -> Verdict {
         server,
         admin: &server.services.administration,
         subject,
-        found: Values::new(),
+        values: Values::new(),
     };
-    let observed = match subject {
+    let effects = match subject {
         Subject::Server => observer.whole_server().await,
         Subject::LastingDomain | Subject::SpareDomain => observer.domain().await,
         Subject::Account => observer.account().await,
@@ -46,36 +46,42 @@ pub(crate) async fn check(server: &Server, subject: Subject) -> Verdict {
         Subject::Administrator => observer.administrator().await,
         Subject::NamedAccount(number) => observer.named_account(number).await,
     };
-    observed.map_err(|error| Violation {
+    effects.map_err(|error| Violation {
         rule: "settings have their effects",
         detail: format!("{subject:?} at {}: {error}", server.launch.id),
     })?;
-    let (run, found) = (server.run(), observer.found);
-    run.history.note(format_args!("{subject:?} has {found:?}"));
-    run.checker().settings.check(subject, &found)?;
+
+    let run = server.run();
+    let values = observer.values;
+    run.history.note(format_args!("{subject:?} has {values:?}"));
+    run.checker().settings.check(subject, &values)?;
+
     let sessions = run.checker().settings.sessions.clone();
     for (login, token) in sessions
         .iter()
         .filter(|(login, _)| login.subject == subject)
     {
         if let Ok(Some(_)) = server.services.user_page.resume(token).await {
-            run.checker().settings.check_session(login, &found)?;
+            run.checker().settings.check_session(login, &values)?;
         }
     }
     Ok(())
 }
 
+/// Collects the settings of one subject, in the form that the checker compares.
 struct Observer<'a> {
     server: &'a Server,
     admin: &'a Administration,
     subject: Subject,
-    found: Values,
+    values: Values,
 }
 
 impl Observer<'_> {
     fn value(&mut self, setting: Setting, member: impl Display, value: Option<impl Display>) {
-        let entry = value.map(|value| ((setting, member.to_string()), value.to_string()));
-        self.found.extend(entry);
+        if let Some(value) = value {
+            self.values
+                .insert((setting, member.to_string()), value.to_string());
+        }
     }
 
     fn switch(&mut self, setting: Setting, is_on: bool) {
@@ -101,19 +107,15 @@ impl Observer<'_> {
 
     /// The secrets that were handed out for a setting, by the names of its members.
     fn secrets(&self, setting: Setting) -> Vec<(String, String)> {
-        let all = self
-            .server
-            .run()
-            .checker()
-            .settings
-            .secrets
-            .clone()
-            .into_iter();
-        all.filter_map(|((of, name), secret)| (of == setting).then_some((name, secret)))
+        let secrets = self.server.run().checker().settings.secrets.clone();
+        secrets
+            .into_iter()
+            .filter_map(|((kind, name), secret)| (kind == setting).then_some((name, secret)))
             .collect()
     }
 
-    /// The list of all entries has only those that mail would find.
+    /// Reads the inbound rules. Entries are taken from the server-wide list, which has only the
+    /// entries that apply to mail.
     async fn rules(&mut self) -> Result<()> {
         let scope = self.subject.scope();
         let entries = self.admin.inbound_entries(&RulesScope::Server).await?;
@@ -124,6 +126,7 @@ impl Observer<'_> {
                 Some(format!("{:?}", entry.access)),
             );
         }
+
         let style = self.admin.marked(&scope).await?.own;
         self.switch(Setting::Marked, style == Some(Marked::Header));
         Ok(())
@@ -131,14 +134,25 @@ impl Observer<'_> {
 
     /// Checks that mail for an address reaches these accounts, or none if it is closed.
     async fn check_delivery(&self, to: &str, is_open: bool, receivers: &[Address]) -> Result<()> {
-        let (store, clock) = (self.server.store.clone(), self.server.launch.clock.clone());
+        let store = self.server.store.clone();
+        let clock = self.server.launch.clock.clone();
         let options = ServiceOptions::for_tests(0).directory;
         let directory = Directory::new(Arc::new(store), clock, options);
+
         let reached = match directory.resolve(&address(to)).await? {
-            Resolution::Found(to) => to.accounts.iter().map(|one| one.account).collect(),
+            Resolution::Found(recipient) => recipient
+                .accounts
+                .iter()
+                .map(|target| target.account)
+                .collect(),
             _ => BTreeSet::new(),
         };
-        let id = |it: &Address| AccountId::of(directory.without_tag(it).as_ref().unwrap_or(it), 1);
+        let id = |address: &Address| {
+            AccountId::of(
+                directory.without_tag(address).as_ref().unwrap_or(address),
+                1,
+            )
+        };
         let expected = receivers.iter().filter(|_| is_open).map(id).collect();
         ensure!(
             reached == expected,
@@ -153,19 +167,21 @@ impl Observer<'_> {
 
     /// Tries all passwords that an account ever had.
     async fn password(&mut self, account: &str, may_log_in: bool) -> Result<()> {
-        let mut working = Vec::new();
+        let mut valid_passwords = Vec::new();
         for value in passwords(self.server, self.subject) {
-            let works = can_log_in(self.server, account, &password_text(&value)).await;
-            working.extend(works.then_some(value));
+            if can_log_in(self.server, account, &password_text(&value)).await {
+                valid_passwords.push(value);
+            }
         }
         ensure!(
-            working.len() == usize::from(may_log_in),
-            "{account} logs in with {working:?}"
+            valid_passwords.len() == usize::from(may_log_in),
+            "{account} logs in with {valid_passwords:?}"
         );
+
         self.value(
             Setting::Password,
             "",
-            Some(working.first().map_or(UNKNOWN, |it| it)),
+            Some(valid_passwords.first().map_or(UNKNOWN, String::as_str)),
         );
         Ok(())
     }
@@ -182,7 +198,8 @@ impl Observer<'_> {
     }
 
     async fn account(&mut self) -> Result<()> {
-        let (admin, account) = (self.admin, &address(ACCOUNT));
+        let admin = self.admin;
+        let account = &address(ACCOUNT);
         let summary = admin.account_summary(account).await?;
         self.switch(Setting::State, summary.state == AccountState::Disabled);
         self.switch(Setting::Logins, summary.logins_disabled);
@@ -191,12 +208,19 @@ impl Observer<'_> {
         self.value(
             Setting::Vacation,
             "",
-            admin.vacation(account).await?.map(|it| it.text),
+            admin.vacation(account).await?.map(|vacation| vacation.text),
         );
 
-        let forward = summary.forwarding.map(|it| it.targets).unwrap_or_default();
-        let deputies = admin.deputies(account).await?.into_iter();
-        let deputies: Vec<_> = deputies.map(|deputy| deputy.address).collect();
+        let forward = summary
+            .forwarding
+            .map(|forwarding| forwarding.targets)
+            .unwrap_or_default();
+        let deputies: Vec<_> = admin
+            .deputies(account)
+            .await?
+            .into_iter()
+            .map(|deputy| deputy.address)
+            .collect();
         self.value(Setting::Forward, "", forward.first());
         self.members(Setting::Deputy, &deputies);
         let is_open = summary.state == AccountState::Enabled && self.is_domain_enabled().await?;
@@ -212,6 +236,7 @@ impl Observer<'_> {
             let works = can_log_in(self.server, ACCOUNT, &secret).await;
             ensure!(works == is_valid, "the app password {name} works: {works}");
         }
+
         self.rules().await
     }
 
@@ -220,12 +245,14 @@ impl Observer<'_> {
             Err(AdministrationError::NoSuchAlias(_)) => return Ok(()),
             other => other?,
         };
+
         self.switch(Setting::Life, true);
         self.switch(
             Setting::Restriction,
             alias.senders == AliasSenders::LoggedIn,
         );
         self.members(Setting::Target, &alias.targets);
+
         self.check_delivery(ALIAS, self.is_domain_enabled().await?, &alias.targets)
             .await
     }
@@ -235,6 +262,7 @@ impl Observer<'_> {
             Err(AdministrationError::NoSuchDomain(_)) => return Ok(()),
             other => other?,
         };
+
         self.switch(Setting::Life, self.subject == Subject::SpareDomain);
         self.switch(Setting::State, domain.is_disabled);
         self.switch(Setting::OldServer, domain.old_server.is_some());
@@ -244,30 +272,36 @@ impl Observer<'_> {
         );
         self.switch(
             Setting::MtaSts,
-            domain.mta_sts.is_some_and(|it| it.mode != OwnStsMode::Off),
+            domain
+                .mta_sts
+                .is_some_and(|policy| policy.mode != OwnStsMode::Off),
         );
         self.value(Setting::Postmaster, "", domain.postmaster);
         self.value(Setting::CatchAll, "", domain.catch_all);
         self.value(Setting::Cap, 0, domain.caps.accounts);
         self.value(Setting::Cap, 1, domain.caps.aliases);
         self.limits(domain.quota, domain.retention, domain.sending_limits);
+
         self.rules().await
     }
 
     async fn administrator(&mut self) -> Result<()> {
-        let (server, admins) = (self.server, &self.server.services.admins);
+        let server = self.server;
+        let admins = &server.services.admins;
         let tokens = tokens(server, self.subject).await;
         self.members(Setting::Token, tokens.iter().map(|token| &token.label));
-        let one = match admins
+
+        let administrator = match admins
             .administrator(&Principal::owner(), &parse(ADMINISTRATOR))
             .await
         {
             Err(AdminAccountsError::NoSuchAdministrator(_)) => return Ok(()),
             other => other?,
         };
+
         self.switch(Setting::Life, true);
-        self.switch(Setting::Rights, one.rights != Rights::all());
-        if let Some(factor) = one.second_factor {
+        self.switch(Setting::Rights, administrator.rights != Rights::all());
+        if let Some(factor) = administrator.second_factor {
             let key = unseal(None, &format!("second-factor/{ADMINISTRATOR}"), &factor.key)?;
             self.value(
                 Setting::SecondFactor,
@@ -275,13 +309,16 @@ impl Observer<'_> {
                 Some(String::from_utf8_lossy(&key)),
             );
         }
+
         self.value(Setting::Password, "", Some(NO_PASSWORD));
         for value in passwords(server, self.subject) {
-            let (name, password) = (ADMINISTRATOR.to_owned(), Secret::new(password_text(&value)));
+            let name = ADMINISTRATOR.to_owned();
+            let password = Secret::new(password_text(&value));
             let works =
                 is_accepted(server, AdminLoginAttempt::FirstFactor { name, password }).await;
             self.value(Setting::Password, "", works.then_some(value));
         }
+
         for (code, state) in self.secrets(Setting::RecoveryCode) {
             let works_again = state == USED && redeem(server, &code).await;
             ensure!(!works_again, "the recovery code {code} works again");
@@ -294,19 +331,25 @@ impl Observer<'_> {
         self.value(
             Setting::Relay,
             "",
-            self.admin.relays().await?.pop().map(|it| it.account),
+            self.admin.relays().await?.pop().map(|relay| relay.account),
         );
-        let mut paused = sending_stops(&server.store).await?.paused_providers;
-        paused.retain(|name| name.starts_with('s'));
-        self.members(Setting::Pause, paused);
-        let mut listed = tokens(server, self.subject).await;
-        self.members(Setting::Token, listed.iter().map(|token| &token.label));
-        listed.extend(tokens(server, Subject::Administrator).await);
+
+        let mut providers = sending_stops(&server.store).await?.paused_providers;
+        providers.retain(|name| name.starts_with('s'));
+        self.members(Setting::Pause, providers);
+
+        let mut listed_tokens = tokens(server, self.subject).await;
+        self.members(
+            Setting::Token,
+            listed_tokens.iter().map(|token| &token.label),
+        );
+        listed_tokens.extend(tokens(server, Subject::Administrator).await);
         for (label, secret) in self.secrets(Setting::Token) {
             let works = is_accepted(server, AdminLoginAttempt::Token(Secret::new(secret))).await;
-            let is_listed = listed.iter().any(|token| token.label == label);
+            let is_listed = listed_tokens.iter().any(|token| token.label == label);
             ensure!(works == is_listed, "the token {label} works: {works}");
         }
+
         self.rules().await
     }
 }
