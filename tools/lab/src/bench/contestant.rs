@@ -1,4 +1,4 @@
-//! Runs the build that is measured, and that of `--beside`, on one cluster of Cassandra.
+//! Runs the main build and the build given with `--beside` on one Cassandra cluster.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -30,39 +30,45 @@ pub(super) struct Contestant {
 impl Contestant {
     pub(super) const MAIN: &str = "cassmail";
 
-    /// Starts the main build, and then the other one, if any. `more` gives the end of the
-    /// configuration of each server.
+    /// Starts the main build, and then the build of `--beside`, if any. `extra_config` is called
+    /// for each server, and returns text to append to its configuration.
     pub(super) fn start_all(
         options: &Options,
         place: &Place,
         site: Site,
-        more: &mut dyn FnMut() -> Result<String>,
+        extra_config: &mut dyn FnMut() -> Result<String>,
     ) -> Result<Vec<Self>> {
-        let mut all = vec![Self::start(Self::MAIN, place.another()?, site, more)?];
+        let mut builds = vec![Self::start(
+            Self::MAIN,
+            place.another()?,
+            site,
+            extra_config,
+        )?];
         if let Some(program) = &options.beside {
             let mut place = place.another()?;
             place.set_cassmail(program);
-            all.push(Self::start("other", place, site, more)?);
+            builds.push(Self::start("other", place, site, extra_config)?);
         }
-        Ok(all)
+        Ok(builds)
     }
 
     fn start(
         name: &'static str,
         place: Place,
         mut site: Site,
-        more: &mut dyn FnMut() -> Result<String>,
+        extra_config: &mut dyn FnMut() -> Result<String>,
     ) -> Result<Self> {
         site.keyspace = name;
         let mut nodes = Nodes::default();
         for centers in site.centers.chunks(1) {
             let overrides = Overrides {
                 replicas: None,
-                more: &more()?,
+                more: &extra_config()?,
             };
             nodes.extend(&place, Site { centers, ..site }, overrides)?;
         }
         nodes.init()?;
+
         Ok(Self {
             name,
             servers: nodes.start_first()?,
@@ -72,7 +78,7 @@ impl Contestant {
         })
     }
 
-    /// Creates accounts; returns the words with which the generator finds them.
+    /// Creates accounts; returns the generator's arguments that select them.
     pub(super) fn create_accounts(&self, prefix: &str, count: u32) -> Result<String> {
         let addresses = (1..=count).map(|number| format!("{prefix}{number}@example.org"));
         let file = write_passwords(&self.file("accounts.csv"), addresses, PASSWORD)?;
@@ -81,15 +87,15 @@ impl Contestant {
     }
 
     /// Delivers mail through the first server.
-    pub(super) fn deliver(&self, words: &str) -> Result<Load> {
+    pub(super) fn deliver(&self, arguments: &str) -> Result<Load> {
         let port = self.servers[0].target.smtp;
-        self.generator.deliver(&[port], words, RUN_TIMEOUT)
+        self.generator.deliver(&[port], arguments, RUN_TIMEOUT)
     }
 
     /// Runs POP3 sessions on the first server.
-    pub(super) fn visit(&self, words: &str) -> Result<Load> {
+    pub(super) fn visit(&self, arguments: &str) -> Result<Load> {
         let port = self.servers[0].target.pop3;
-        self.generator.visit(&[port], words, RUN_TIMEOUT)
+        self.generator.visit(&[port], arguments, RUN_TIMEOUT)
     }
 
     /// The peak memory of the first server.

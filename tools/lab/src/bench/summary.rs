@@ -20,7 +20,7 @@ pub(super) struct Quantity {
     limit: f64,
 }
 
-/// A quantity with its value; none if a peer is missing.
+/// A quantity with its value; `None` if it was not measured.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Figure {
     quantity: Quantity,
@@ -57,14 +57,17 @@ impl Quantity {
 
 impl Figure {
     fn cell(&self) -> String {
-        let shown = self.measured.map(|value| self.quantity.show(value));
-        shown.unwrap_or_else(|| "not measured".to_owned())
+        match self.measured {
+            Some(value) => self.quantity.show(value),
+            None => "not measured".to_owned(),
+        }
     }
 
     fn failure(&self) -> Option<String> {
         let Quantity { what, limit, .. } = self.quantity;
-        let (found, expected) = (self.cell(), self.quantity.show(limit));
-        (self.measured? > limit).then(|| format!("{what}: {found}, expected at most {expected}"))
+        let actual = self.cell();
+        let expected = self.quantity.show(limit);
+        (self.measured? > limit).then(|| format!("{what}: {actual}, expected at most {expected}"))
     }
 
     pub(super) fn json(&self) -> Value {

@@ -34,13 +34,13 @@ pub(super) struct Shaper {
     idle_at: [Option<Instant>; 2],
 }
 
-/// The times of a piece.
+/// When a piece crosses the link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// Its first byte is sent. A connection waits for this before it reads more, so busy
-    /// connections take turns, and what does not fit stays with the sender.
+    /// When the first byte is sent. A connection reads no more until then, so busy connections
+    /// take turns, and the sender feels backpressure.
     pub(super) departure: Instant,
-    /// Its last byte is at the other end.
+    /// When the last byte reaches the other end.
     pub(super) arrival: Instant,
 }
 
@@ -73,11 +73,13 @@ impl Shaper {
     /// Queues a piece in direction 0 or 1, after the pieces of all connections that came before.
     pub(super) fn reserve(&mut self, direction: usize, bytes: u64, now: Instant) -> Slot {
         self.bytes += bytes;
+
         let at_rate = |rate: NonZeroU32| Duration::from_micros(8 * bytes) / rate.get();
         let departure = self.idle_at[direction].map_or(now, |idle| idle.max(now));
-        let sent = departure + self.shape.megabits.map_or(Duration::ZERO, at_rate);
-        self.idle_at[direction] = Some(sent);
-        let arrival = sent + Duration::from_millis(self.shape.round_trip_ms.into()) / 2;
+        let sent_at = departure + self.shape.megabits.map_or(Duration::ZERO, at_rate);
+        self.idle_at[direction] = Some(sent_at);
+
+        let arrival = sent_at + Duration::from_millis(self.shape.round_trip_ms.into()) / 2;
         Slot { departure, arrival }
     }
 }
@@ -93,13 +95,12 @@ mod tests {
 
     /// Departure and arrival in ms, for pieces of 10 kB with a direction and a time.
     fn slots(shape: Shape, pieces: [(usize, u64); 3]) -> [[u128; 2]; 3] {
-        let (mut shaper, start) = (
-            Shaper {
-                shape,
-                ..Shaper::default()
-            },
-            now(),
-        );
+        let mut shaper = Shaper {
+            shape,
+            ..Shaper::default()
+        };
+        let start = now();
+
         pieces.map(|(direction, ms)| {
             let slot = shaper.reserve(direction, 10_000, start + Duration::from_millis(ms));
             [slot.departure, slot.arrival].map(|time| (time - start).as_millis())

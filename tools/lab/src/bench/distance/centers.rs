@@ -57,8 +57,10 @@ impl Centers {
             users: 1,
             smarthost: Some(smarthost),
         };
-        // The name server knows no name, so that checks of senders ask nobody else.
-        let (name_server, mut ports) = (serve_names(Vec::new()), Vec::new());
+
+        // A name server without records keeps the DNS queries of sender checks on this machine.
+        let name_server = serve_names(Vec::new());
+        let mut ports = Vec::new();
         let builds = Contestant::start_all(options, place, site, &mut || {
             let [port] = free_ports()?;
             ports.push(port);
@@ -69,10 +71,12 @@ impl Centers {
             ))
         })?;
         ring.keep_logs_in(&builds[0].file(""));
+
         for build in &builds {
-            // The JVMs compile the code for writes.
+            // Warms up the JIT compiler for Cassandra's write path.
             build.deliver("--to user1@example.org --size 60kB --count 300 --connections 4")?;
         }
+
         Ok(Self {
             builds,
             proxy_ports: ports.into_iter().step_by(SERVERS.len()).collect(),
@@ -89,7 +93,7 @@ impl Centers {
         self.ring.run(&["cut", "dc2"])
     }
 
-    /// What has crossed the link so far, in both directions.
+    /// The megabytes that have crossed the link so far, in both directions.
     pub(super) fn megabytes(&self) -> Result<f64> {
         Ok(real(cassandra::link_bytes(self.net)?) / 1e6)
     }
@@ -106,13 +110,16 @@ impl Centers {
     /// Heals, and waits until the link is idle: no measurement gets the hints of an earlier one.
     pub(super) fn settle(&self) -> Result<()> {
         self.heal()?;
-        let (mut since, mut before) = (clock::now(), self.megabytes()?);
+
+        let mut idle_since = clock::now();
+        let mut megabytes_before = self.megabytes()?;
         wait("an idle link", HEALING_TIMEOUT, || {
             let megabytes = self.megabytes()?;
-            if megabytes - before > MAX_IDLE_MEGABYTES {
-                (since, before) = (clock::now(), megabytes);
+            if megabytes - megabytes_before > MAX_IDLE_MEGABYTES {
+                idle_since = clock::now();
+                megabytes_before = megabytes;
             }
-            Ok(if since.elapsed() < IDLE_TIME {
+            Ok(if idle_since.elapsed() < IDLE_TIME {
                 Attempt::NotYet("it is busy".to_owned())
             } else {
                 Attempt::of(self.check_healed())
@@ -132,16 +139,17 @@ impl Centers {
 
     /// The size of a build's tables on the disk of one node, which has all of its mail.
     pub(super) fn stored_bytes(&self, build: &Contestant) -> Result<f64> {
-        // During a compaction, its data are on the disk twice.
+        // A running compaction would have its input and its output on the disk.
         self.ring
             .run(&["nodetool", "1", "disableautocompaction", build.name])?;
         self.ring.run(&["nodetool", "1", "flush", build.name])?;
+
         let node = &self.ring.nodes()?[0];
         let mut bytes = 0;
         for table in fs::read_dir(node.log.with_file_name("data").join(build.name))? {
             for file in fs::read_dir(table?.path())? {
                 // An earlier compaction may have removed the file.
-                bytes += file?.metadata().map_or(0, |file| file.len());
+                bytes += file?.metadata().map_or(0, |metadata| metadata.len());
             }
         }
         Ok(real(bytes))

@@ -1,4 +1,4 @@
-//! Measures how often an operation pays the distance.
+//! Measures how many round trips between the data centers each operation takes.
 
 use std::thread;
 use std::time::Duration;
@@ -16,15 +16,15 @@ use crate::cassandra::Shape;
 use crate::plot::{Axis, Plot, Point, Series, Style};
 use Operation::{Mail, Poll, Quit, Submission};
 
-/// The round trip at which round trips are counted: long enough to hide the noise.
+/// The round-trip time that is used to count round trips: long enough to hide the noise.
 const FAR_MS: u32 = 200;
 const PLOTTED_MS: [u32; 3] = [1, 30, 100];
 
 /// Mail of this size waits until the store's window has its initial size.
 const HUGE: &str = "20MB";
 
-/// After each operation: delayed bytes leave the link, and a node forgets its look-ups, which would
-/// speed up the next operation.
+/// The pause after each operation. It lets delayed bytes leave the link, and cached look-ups
+/// expire, which would speed up the next operation.
 const PAUSE: Duration = Duration::from_millis(1100);
 
 const REMOTE: &str = "ann@far.example";
@@ -64,22 +64,29 @@ pub(super) fn measure(centers: &Centers, rounds: u32) -> Result<PartReport> {
         build.create_accounts("box", 100)?;
         build.create_accounts("emptied", 1)?;
     }
-    let far = format!("ms at {FAR_MS} ms");
-    let mut table = Table::new(&["what", "build", "round trips", "ms without distance", &far]);
+
+    let far_column = format!("ms at {FAR_MS} ms");
+    let mut table = Table::new(&[
+        "what",
+        "build",
+        "round trips",
+        "ms without distance",
+        &far_column,
+    ]);
     for (name, operation) in COUNTED {
         say(name);
         let times = operation.in_turns(centers, &centers.builds, [0, FAR_MS], rounds)?;
         for (build, [near, far]) in centers.builds.iter().zip(times) {
-            let trips = format!("{:.1}", round_trips(near, far));
             table.row(vec![
                 name.into(),
                 build.name.into(),
-                trips,
+                format!("{:.1}", round_trips(near, far)),
                 near.cell(0),
                 far.cell(0),
             ]);
         }
     }
+
     Ok(PartReport {
         tables: vec![table],
         plot: Some(plot(centers, rounds)?),
@@ -99,6 +106,7 @@ fn plot(centers: &Centers, rounds: u32) -> Result<Plot> {
         let times = operation.in_turns(centers, &centers.builds[..1], PLOTTED_MS, rounds)?[0];
         let cells = times.map(|time| time.cell(0)).join(", ");
         say(&format!("{name}, at {PLOTTED_MS:?} ms: {cells}"));
+
         let points = times.iter().zip(distances).map(|(time, x)| time.at(x));
         series.push(Series {
             name: name.into(),
@@ -106,11 +114,13 @@ fn plot(centers: &Centers, rounds: u32) -> Result<Plot> {
             points: points.collect(),
         });
     }
+
     series.push(Series {
         name: "one round trip".into(),
         style: Style::Reference,
         points: distances.map(|ms| Point::new(ms, ms)).into(),
     });
+
     Ok(Plot {
         title: "Time to 250 against distance".into(),
         x: Axis::linear("round trip between the data centers, ms"),
@@ -121,7 +131,7 @@ fn plot(centers: &Centers, rounds: u32) -> Result<Plot> {
 }
 
 impl Operation {
-    /// The milliseconds of each build at each distance.
+    /// Times the operation for each build at each distance, in ms. Builds and distances take turns.
     fn in_turns<const N: usize>(
         self,
         centers: &Centers,
@@ -129,11 +139,12 @@ impl Operation {
         distances: [u32; N],
         rounds: u32,
     ) -> Result<Vec<[Spread; N]>> {
-        let mut times = vec![distances.map(|_| Vec::new()); builds.len()];
         for build in builds {
-            // The first one creates buckets and checks a password.
+            // The first run is not counted: it creates buckets and verifies a password.
             self.time(centers, build, 0)?;
         }
+
+        let mut times = vec![distances.map(|_| Vec::new()); builds.len()];
         for _ in 0..rounds {
             for (column, distance) in distances.into_iter().enumerate() {
                 for (build, times) in builds.iter().zip(&mut times) {
@@ -141,6 +152,7 @@ impl Operation {
                 }
             }
         }
+
         let spread = |times: Vec<f64>| Spread::of(times.into_iter());
         Ok(times.into_iter().map(|times| times.map(spread)).collect())
     }
@@ -148,15 +160,17 @@ impl Operation {
     fn time(self, centers: &Centers, build: &Contestant, distance: u32) -> Result<f64> {
         match self {
             Quit(count) => {
-                let to = "--to emptied1@example.org --size 1kB --connections 16";
-                build.deliver(&format!("{to} --count {count}"))?;
+                let arguments = "--to emptied1@example.org --size 1kB --connections 16";
+                build.deliver(&format!("{arguments} --count {count}"))?;
             }
             Mail(HUGE, _) if distance > 0 => thread::sleep(IDLE_TIME),
             _ => (),
         }
+
         centers.slow(Shape::new(distance, 0))?;
         let milliseconds = self.run(build)?;
         centers.slow(Shape::default())?;
+
         thread::sleep(PAUSE);
         Ok(milliseconds)
     }
@@ -164,6 +178,7 @@ impl Operation {
     fn run(self, build: &Contestant) -> Result<f64> {
         let mail = |size, to: &str| format!("--count 1 --content random --size {size} --to {to}");
         let visit = |mode| build.visit(&format!("--login emptied1@example.org --mode {mode}"));
+
         let (load, step) = match self {
             Poll => (visit("poll")?, "session"),
             Quit(_) => (visit("remove --pipeline")?, "QUIT"),
@@ -174,9 +189,9 @@ impl Operation {
             Submission(size, to) => {
                 let mut port = build.servers[0].target.smtp;
                 port.port = build.nodes.submissions(0)?;
-                let words = format!("{} {}", mail(size, to), login("user1@example.org"));
+                let arguments = format!("{} {}", mail(size, to), login("user1@example.org"));
                 (
-                    build.generator.deliver(&[port], &words, RUN_TIMEOUT)?,
+                    build.generator.deliver(&[port], &arguments, RUN_TIMEOUT)?,
                     "mail",
                 )
             }

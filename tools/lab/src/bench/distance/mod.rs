@@ -50,7 +50,7 @@ enum Part {
     Overload,
 }
 
-/// The columns that the document leaves out.
+/// The columns that are shown only in the details.
 const DETAIL_COLUMNS: [&str; 7] = [
     "build",
     "ms without distance",
@@ -70,6 +70,15 @@ struct PartReport {
 }
 
 impl PartReport {
+    /// The text of all tables, without these columns.
+    fn tables_without(&self, columns: &[&str]) -> String {
+        self.tables
+            .iter()
+            .map(|table| table.without(columns).text())
+            .collect::<Vec<_>>()
+            .join("\n")
+    }
+
     /// Records a failure of the main build. The other build is only reported.
     fn fail_if(&mut self, has_failed: bool, build: &str, failure: String) {
         if has_failed && build == Contestant::MAIN {
@@ -83,19 +92,18 @@ pub(super) fn run(options: &Options, selection: &Selection) -> Result<()> {
     let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     machine.say_doubts();
-    let here = format!("{}Layout {}.\n", machine.line(options), selection.layout);
+    let conditions = format!("{}Layout {}.\n", machine.line(options), selection.layout);
+
     let mut json = json!({ "machine": machine.json() });
     let default_file = place.target.join("bench-distance.json");
     let mut failures = Vec::new();
     for part in &selection.parts {
         let (section, report) = measure(*part, options, selection, &place)?;
-        let without = |columns: &[&str]| {
-            let tables = report.tables.iter().map(|it| it.without(columns).text());
-            tables.collect::<Vec<_>>().join("\n")
-        };
-        let (main, all) = (without(&DETAIL_COLUMNS), without(&[]));
-        let mut text = format!("{main}\n{here}{DETAILS}{all}");
+        let summary = report.tables_without(&DETAIL_COLUMNS);
+        let details = report.tables_without(&[]);
+        let mut text = format!("{summary}\n{conditions}{DETAILS}{details}");
         say(&format!("\n{text}"));
+
         json[section] = json!(report.tables);
         write_json(options.json.as_deref().unwrap_or(&default_file), &json)?;
         if options.write {
@@ -110,6 +118,7 @@ pub(super) fn run(options: &Options, selection: &Selection) -> Result<()> {
         }
         failures.extend(report.failures);
     }
+
     ensure!(failures.is_empty(), "{}", failures.join("; "));
     Ok(())
 }
@@ -121,16 +130,22 @@ fn measure(
     selection: &Selection,
     place: &Place,
 ) -> Result<(&'static str, PartReport)> {
-    let (rounds, minutes) = if options.quick { (1, 1) } else { (3, 10) };
-    let rounds = options.rounds.unwrap_or(rounds);
-    let minutes = options.minutes.unwrap_or(minutes);
+    let rounds = options.rounds.unwrap_or(if options.quick { 1 } else { 3 });
+    let minutes = options
+        .minutes
+        .unwrap_or(if options.quick { 1 } else { 10 });
+
     let centers = Centers::start(options, place, &selection.layout)?;
     let (section, report) = match part {
         Part::Latency => ("distance-latency", latency::measure(&centers, rounds)),
         Part::Burst => ("distance-burst", burst::measure(&centers, &selection.cases)),
         Part::Overload => ("distance-overload", overload::measure(&centers, minutes)),
     };
-    if !report.as_ref().is_ok_and(|it| it.failures.is_empty()) {
+
+    if !report
+        .as_ref()
+        .is_ok_and(|report| report.failures.is_empty())
+    {
         centers.keep_files();
     }
     Ok((section, report?))

@@ -30,6 +30,7 @@ pub(super) fn measure(centers: &Centers, minutes: u32) -> Result<PartReport> {
         table.row(cut(centers, build)?);
     }
     report.tables.push(table);
+
     if minutes > 0 {
         overload(centers, minutes, &mut report)?;
     }
@@ -43,17 +44,20 @@ fn cut(centers: &Centers, build: &Contestant) -> Result<Vec<String>> {
     centers.slow(THIN_LINK)?;
     let load = stream.start(&[build.servers[0].target.smtp], SMALL_MAIL)?;
     std::thread::sleep(Duration::from_secs(3));
+
     centers.cut()?;
-    let (begin, mut watch) = (clock::now(), Watch::default());
+    let began_at = clock::now();
+    let mut watch = Watch::default();
     while !watch.degraded[0].is_set() {
-        ensure!(begin.elapsed() < CUT_TIMEOUT, "the cut was not noticed");
+        ensure!(began_at.elapsed() < CUT_TIMEOUT, "the cut was not noticed");
         watch.sample(build)?;
     }
-    let noticed = begin.elapsed().as_secs_f64();
+    let seconds_to_notice = began_at.elapsed().as_secs_f64();
+
     let load = load.finish(RUN_TIMEOUT)?;
     Ok(vec![
         build.name.into(),
-        format!("{noticed:.1}"),
+        format!("{seconds_to_notice:.1}"),
         format!("{:.1}", load.latency("mail", "max") / 1e3),
         load.number("failed").to_string(),
     ])
@@ -62,33 +66,35 @@ fn cut(centers: &Centers, build: &Contestant) -> Result<Vec<String>> {
 fn overload(centers: &Centers, minutes: u32, report: &mut PartReport) -> Result<()> {
     let build = &centers.builds[0];
     centers.settle()?;
-    let streams = [
-        Stream::create(build, "large")?,
-        Stream::create(build, "small")?,
-    ];
+    let large_stream = Stream::create(build, "large")?;
+    let small_stream = Stream::create(build, "small")?;
     let bytes_per_second = f64::from(THIN_MEGABITS) * 1e6 / 8.0;
     let rate = 2.0 * bytes_per_second / (COMPRESSION * f64::from(ATTACHMENT_SIZE));
     say(&format!("{rate:.2} attachments a second for {minutes} min"));
 
     centers.slow(THIN_LINK)?;
     let ports = [build.servers[0].target.smtp];
-    let words = format!("--rate {rate} --duration {minutes}m --connections {SENDERS}");
-    let small = streams[1].start(&ports, SMALL_MAIL)?;
-    let large = streams[0].start(&ports, &attachments(&words))?;
+    let arguments = format!("--rate {rate} --duration {minutes}m --connections {SENDERS}");
+    let small = small_stream.start(&ports, SMALL_MAIL)?;
+    let large = large_stream.start(&ports, &attachments(&arguments))?;
     let watch = follow(build, minutes)?;
-    // Its exit code tells that something needs attention.
+
+    // The exit code is ignored: `status` fails whenever something needs attention.
     let status = build.nodes.command(0, &["status"])?.output()?.stdout;
     let status = String::from_utf8_lossy(&status);
     say(&format!("$ cassmail status\n{status}"));
-    let (large, small) = (large.report(RUN_TIMEOUT)?, small.finish(RUN_TIMEOUT)?);
+
+    let large = large.report(RUN_TIMEOUT)?;
+    let small = small.finish(RUN_TIMEOUT)?;
     let deferred = deferrals([&large, &small]);
 
     say("healing on a free link");
-    let freed = clock::now();
+    let freed_at = clock::now();
     centers.heal()?;
-    let healing = freed.elapsed().as_secs();
+    let seconds_to_heal = freed_at.elapsed().as_secs();
+
     centers.cut()?;
-    let broken = streams[0].count_broken()? + streams[1].count_broken()?;
+    let broken = large_stream.count_broken()? + small_stream.count_broken()?;
     report.fail_if(
         broken > 0,
         build.name,
@@ -103,7 +109,7 @@ fn overload(centers: &Centers, minutes: u32, report: &mut PartReport) -> Result<
     };
     let seconds = |milliseconds: f64| format!("{:.1}", milliseconds / 1e3);
     let mut table = Table::new(&[&format!("overload for {minutes} min"), "measured"]);
-    for (what, cell) in [
+    for (label, cell) in [
         ("attachments accepted", large.count("mails").to_string()),
         (
             "not sent, since all senders waited",
@@ -119,10 +125,13 @@ fn overload(centers: &Centers, minutes: u32, report: &mut PartReport) -> Result<
         ),
         ("changes of link full", watch.link_full.0.to_string()),
         ("status says that the link is full", says_why.into()),
-        ("healed on a free link after, s", healing.to_string()),
+        (
+            "healed on a free link after, s",
+            seconds_to_heal.to_string(),
+        ),
         ("not whole in dc2", broken.to_string()),
     ] {
-        table.row(vec![what.into(), cell]);
+        table.row(vec![label.into(), cell]);
     }
     report.tables.push(table);
     Ok(())
@@ -130,14 +139,13 @@ fn overload(centers: &Centers, minutes: u32, report: &mut PartReport) -> Result<
 
 /// Watches the servers, and prints each change of their states.
 fn follow(build: &Contestant, minutes: u32) -> Result<Watch> {
-    let (begin, mut watch) = (clock::now(), Watch::default());
-    while begin.elapsed() < Duration::from_mins(minutes.into()) {
+    let began_at = clock::now();
+    let mut watch = Watch::default();
+    while began_at.elapsed() < Duration::from_mins(minutes.into()) {
         let before = watch.degraded.map(Changes::is_set);
         watch.sample(build)?;
-        let (after, second) = (
-            watch.degraded.map(Changes::is_set),
-            begin.elapsed().as_secs(),
-        );
+        let after = watch.degraded.map(Changes::is_set);
+        let second = began_at.elapsed().as_secs();
         if after != before {
             say(&format!("degraded after {second} s: {after:?}"));
         }

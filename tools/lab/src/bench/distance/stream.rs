@@ -15,9 +15,9 @@ const MAILBOXES: u32 = 8;
 /// Five small mails a second, until the load is stopped.
 pub(super) const SMALL_MAIL: &str = "--size 10kB --rate 5 --duration 24h --connections 50";
 
-/// The generator's options for mails with an attachment, followed by `words`.
-pub(super) fn attachments(words: &str) -> String {
-    format!("--size {ATTACHMENT_SIZE} --content random {words}")
+/// The generator's options for mails with an attachment, followed by `arguments`.
+pub(super) fn attachments(arguments: &str) -> String {
+    format!("--size {ATTACHMENT_SIZE} --content random {arguments}")
 }
 
 /// The number of mails that got no 250. Prints the reasons.
@@ -44,25 +44,31 @@ impl<'a> Stream<'a> {
     }
 
     /// Each mail has its own connection, and waits ten minutes for a reply. RFC 5321 4.5.3.2.6.
-    pub(super) fn start(&self, ports: &[MeasuredPort], words: &str) -> Result<RunningLoad> {
-        let (to, ledger) = (&self.accounts, self.ledger.display());
-        let words = format!("--to {to} --ledger {ledger} --per-connection 1 --timeout 10m {words}");
-        self.build.generator.start_delivery(ports, &words)
+    pub(super) fn start(&self, ports: &[MeasuredPort], arguments: &str) -> Result<RunningLoad> {
+        let accounts = &self.accounts;
+        let ledger = self.ledger.display();
+        let arguments = format!(
+            "--to {accounts} --ledger {ledger} --per-connection 1 --timeout 10m {arguments}"
+        );
+        self.build.generator.start_delivery(ports, &arguments)
     }
 
     /// Fetches all mail in dc2; returns the number of messages that are missing or wrong there.
     pub(super) fn count_broken(&self) -> Result<u64> {
         let port = self.build.servers[FAR_SERVER].target.pop3;
-        let found = self
+        let report = self
             .build
             .generator
             .verify(&[port], &self.ledger, RUN_TIMEOUT)?;
-        let (sound, all) = (found.number("sound"), found.number("acknowledged"));
-        say(&format!("whole in dc2: {sound} of {all}"));
-        match found.judge() {
-            Ok(()) => ensure!(sound == all, "not all mail was read: {}", found.0),
+
+        let sound = report.number("sound");
+        let acknowledged = report.number("acknowledged");
+        say(&format!("whole in dc2: {sound} of {acknowledged}"));
+        match report.judge() {
+            Ok(()) => ensure!(sound == acknowledged, "not all mail was read: {}", report.0),
             Err(error) => say(&error.to_string()),
         }
-        Ok(BROKEN.iter().map(|what| found.number(what)).sum())
+
+        Ok(BROKEN.iter().map(|defect| report.number(defect)).sum())
     }
 }

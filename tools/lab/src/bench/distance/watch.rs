@@ -15,12 +15,13 @@ const LINK_FULL: &str = "cassmail_store_link_full";
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What was seen of servers that were not degraded at the start.
+/// A summary of the sampled metrics. It assumes that no server is degraded at the start.
 #[derive(Default)]
 pub(super) struct Watch {
     pub(super) degraded: [Changes; 3],
-    /// Of the first server, like the wait.
+    /// The changes of [`LINK_FULL`] on the first server.
     pub(super) link_full: Changes,
+    /// The highest [`LINK_WAIT`] on the first server.
     max_wait: Option<f64>,
 }
 
@@ -42,9 +43,11 @@ impl Watch {
     /// Waits for one interval, and reads the metrics.
     pub(super) fn sample(&mut self, build: &Contestant) -> Result<()> {
         thread::sleep(SAMPLE_INTERVAL);
+
         for (server, changes) in self.degraded.iter_mut().enumerate() {
             changes.record(build.nodes.metric(server, DEGRADED)?);
         }
+
         if let Ok(is_full) = build.nodes.metric(0, LINK_FULL) {
             self.link_full.record(is_full);
         }

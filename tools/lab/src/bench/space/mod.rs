@@ -15,14 +15,28 @@ use turnover::SpaceFigures;
 /// How often the store is filled and emptied.
 const TURNOVERS: u32 = 20;
 
-/// Weekly work on each node: its name, and the words for nodetool.
-type Upkeep = (&'static str, &'static str);
+/// Weekly maintenance on each Cassandra node.
+#[derive(Debug)]
+struct Upkeep {
+    name: &'static str,
+    /// The arguments for nodetool.
+    command: &'static str,
+}
 
-const RECLAIM: Upkeep = ("reclaim", "garbagecollect");
-const FULL_REPAIR: Upkeep = ("full repair", "repair --full -pr");
-const INCREMENTAL_REPAIR: Upkeep = ("incremental repair", "repair -pr");
+const RECLAIM: Upkeep = Upkeep {
+    name: "reclaim",
+    command: "garbagecollect",
+};
+const FULL_REPAIR: Upkeep = Upkeep {
+    name: "full repair",
+    command: "repair --full -pr",
+};
+const INCREMENTAL_REPAIR: Upkeep = Upkeep {
+    name: "incremental repair",
+    command: "repair -pr",
+};
 
-/// A way to run the tables of bodies.
+/// A cluster size, with the compaction options and the maintenance of the tables of bodies.
 #[derive(Debug, Clone, Copy)]
 struct Variant {
     nodes: u32,
@@ -61,7 +75,7 @@ const fn variant(
 
 impl Variant {
     fn cells(self) -> Vec<String> {
-        let weekly: Vec<_> = self.weekly.iter().map(|(name, _)| *name).collect();
+        let weekly: Vec<_> = self.weekly.iter().map(|upkeep| upkeep.name).collect();
         vec![
             self.nodes.to_string(),
             self.scaling.to_owned(),
@@ -71,11 +85,12 @@ impl Variant {
     }
 }
 
-/// Measures what has no result yet, as long as there is time, and prints the table.
+/// Measures the variants that have no result yet, while there is time, and prints the table.
 pub(super) fn run(options: &Options) -> Result<()> {
     let place = Place::prepare(options)?;
     let mut results = Results::of("space", options, &place, "")?;
     let turnovers = if options.quick { 2 } else { TURNOVERS };
+
     let mut table = Table::new(&[
         "nodes",
         "scaling",
@@ -91,9 +106,12 @@ pub(super) fn run(options: &Options) -> Result<()> {
         let name = cells.join(" ");
         if !results.has(&name) {
             results.measure(&name, || {
-                place.in_new_folder(|it| turnover::measure(it, options.net, variant, turnovers))
+                place.in_new_folder(|place| {
+                    turnover::measure(place, options.net, variant, turnovers)
+                })
             })?;
         }
+
         let Some(figures) = results.get::<SpaceFigures>(&name) else {
             is_complete = false;
             continue;
@@ -101,6 +119,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
         cells.extend(figures.cells());
         table.row(cells);
     }
+
     let section = Section {
         name: "space",
         plots: Vec::new(),

@@ -79,31 +79,43 @@ pub(super) fn measure(
     let nodes = Nodes::install(place, site)?;
     nodes.init()?;
     ring.run(&["cql", "1", &table_options(variant)])?;
-    let (generator, servers) = (Generator::new(place)?, nodes.start_first()?);
+    let generator = Generator::new(place)?;
+    let servers = nodes.start_first()?;
+
     let written_before = written_bytes(&ring)?;
-    let (mut mail, mut disk) = (MailBytes::default(), Vec::new());
+    let mut mail = MailBytes::default();
+    let mut disk = Vec::new();
     for day in 1..=RETENTION_DAYS * (turnovers + 1) {
         mail.pass_day(&generator, &servers[0].target, day)?;
         if day > RETENTION_DAYS {
             disk.push(table_bytes(&ring)? / mail.listed());
         }
-        for (_, words) in variant.weekly.iter().filter(|_| day % 7 == 0) {
-            nodetool(&ring, words)?;
+        if day % 7 == 0 {
+            for upkeep in variant.weekly {
+                nodetool(&ring, upkeep.command)?;
+            }
         }
     }
     let written = written_bytes(&ring)? - written_before;
-    nodetool(&ring, "flush")?;
-    // The smallest size, since a file that was replaced may stay for a while.
-    let mut stored = f64::MAX;
-    for words in ["garbagecollect", "compact"] {
-        nodetool(&ring, words)?;
-        stored = stored.min(table_bytes(&ring)?);
-    }
-    let stored_per_byte = stored / mail.listed();
+
+    let stored_per_byte = compacted_bytes(&ring)? / mail.listed();
     Ok(SpaceFigures {
         disk: disk.iter().map(|day| day / stored_per_byte).collect(),
         written: written / (real(mail.delivered) * stored_per_byte),
     })
+}
+
+/// Compacts the tables with mail, and returns their size without any removed mail.
+fn compacted_bytes(ring: &Ring) -> Result<f64> {
+    nodetool(ring, "flush")?;
+
+    // The smallest size counts, since a file that was replaced may stay for a while.
+    let mut bytes = f64::MAX;
+    for command in ["garbagecollect", "compact"] {
+        nodetool(ring, command)?;
+        bytes = bytes.min(table_bytes(ring)?);
+    }
+    Ok(bytes)
 }
 
 /// Bytes of mail, as they were sent.
@@ -111,7 +123,7 @@ pub(super) fn measure(
 struct MailBytes {
     delivered: u64,
     removed: u64,
-    /// In the mailbox of each day, the oldest first.
+    /// The bytes in the mailbox of each day, the oldest first.
     by_day: VecDeque<u64>,
 }
 
@@ -124,22 +136,25 @@ impl MailBytes {
     fn pass_day(&mut self, generator: &Generator, target: &Target, day: u32) -> Result<()> {
         let mailbox = address(day % RETENTION_DAYS + 1);
         if day > RETENTION_DAYS {
-            let words = format!("--login {mailbox} --mode remove --pipeline");
-            generator.visit(&[target.pop3], &words, STEP_TIMEOUT)?;
+            let arguments = format!("--login {mailbox} --mode remove --pipeline");
+            generator.visit(&[target.pop3], &arguments, STEP_TIMEOUT)?;
             self.removed += self.by_day.pop_front().unwrap_or_default();
         }
+
         let deliver = |to: &str, count: u32, seed: u32| {
-            let words = format!(
+            let arguments = format!(
                 "--to {to} --count {count} --seed {seed} --size mix --content random \
                  --connections 4 --retry 5"
             );
-            let load = generator.deliver(&[target.smtp], &words, STEP_TIMEOUT);
-            load.map(|load| load.count("octets"))
+            generator
+                .deliver(&[target.smtp], &arguments, STEP_TIMEOUT)
+                .map(|load| load.count("octets"))
         };
-        let passing = deliver(&mailbox, REMOVED_PER_DAY, 2 * day)?;
-        let kept = deliver(&address(RETENTION_DAYS + 1), KEPT_PER_DAY, 2 * day + 1)?;
-        self.by_day.push_back(passing);
-        self.delivered += passing + kept;
+        let bytes_to_remove = deliver(&mailbox, REMOVED_PER_DAY, 2 * day)?;
+        let bytes_to_keep = deliver(&address(RETENTION_DAYS + 1), KEPT_PER_DAY, 2 * day + 1)?;
+
+        self.by_day.push_back(bytes_to_remove);
+        self.delivered += bytes_to_remove + bytes_to_keep;
         Ok(())
     }
 }
@@ -151,17 +166,17 @@ fn table_options(variant: Variant) -> String {
         variant.scaling, variant.tombstones
     );
     let alter = |(table, grace)| {
-        let more = if table == "mbox" { "" } else { &compaction };
-        format!("ALTER TABLE {KEYSPACE}.{table} WITH gc_grace_seconds = {grace} {more};")
+        let options = if table == "mbox" { "" } else { &compaction };
+        format!("ALTER TABLE {KEYSPACE}.{table} WITH gc_grace_seconds = {grace} {options};")
     };
     TABLES.map(alter).concat()
 }
 
 /// Runs a command for the tables with mail, on one node after the other.
-fn nodetool(ring: &Ring, words: &str) -> Result<()> {
+fn nodetool(ring: &Ring, arguments: &str) -> Result<()> {
     let tables = TABLES.map(|(table, _)| table).join(" ");
     ring.nodes()?.iter().try_for_each(|node| {
-        let command = format!("nodetool {} {words} {KEYSPACE} {tables}", node.number);
+        let command = format!("nodetool {} {arguments} {KEYSPACE} {tables}", node.number);
         ring.run(&command.split(' ').collect::<Vec<_>>())
     })
 }
@@ -170,6 +185,7 @@ fn nodetool(ring: &Ring, words: &str) -> Result<()> {
 fn table_bytes(ring: &Ring) -> Result<f64> {
     const BUSY: &str = "system_views.thread_pools WHERE name IN \
         ('CompactionExecutor', 'MemtableFlushWriter', 'NonPeriodicTasks')";
+
     let mut previous = None;
     wait("the end of compactions", STEP_TIMEOUT, || {
         // A compaction removes files while they are listed.
@@ -201,15 +217,15 @@ fn file_bytes(ring: &Ring) -> Result<u64> {
     Ok(bytes)
 }
 
-/// What all nodes have written to disk, as the kernel counts it.
+/// The bytes that all nodes have written to disk, as the kernel counts them.
 fn written_bytes(ring: &Ring) -> Result<f64> {
     let of_process = |id| {
         let counters = fs::read_to_string(format!("/proc/{id}/io"))?;
-        let mut lines = counters.lines();
-        let bytes = lines.find_map(|line| line.strip_prefix("write_bytes: "));
-        Ok(bytes
-            .context("the kernel counts no writes")?
-            .parse::<f64>()?)
+        let bytes = counters
+            .lines()
+            .find_map(|line| line.strip_prefix("write_bytes: "))
+            .context("the kernel counts no writes")?;
+        Ok(bytes.parse::<f64>()?)
     };
     ring.processes()?.into_iter().map(of_process).sum()
 }
