@@ -12,7 +12,7 @@ pub const NO_PUBLIC_SUITES: &str = "MAIL_TEST_SUITES names no folder with the pu
 /// `cargo xtask ci --full` runs the same test again on a cluster.
 pub const NO_CLUSTER: &str = "the store under test is on no cluster";
 
-/// `cargo xtask ci --full` runs the same test again on such a cluster.
+/// `cargo xtask ci --full` runs the same test again on a cluster with two data centers.
 pub const NO_SECOND_DATA_CENTER: &str = "there is no second data center that this test may use";
 
 const ACCEPTED_IN_CI: [&str; 3] = [NO_PUBLIC_SUITES, NO_CLUSTER, NO_SECOND_DATA_CENTER];
@@ -25,8 +25,8 @@ const ACCEPTED_IN_CI: [&str; 3] = [NO_PUBLIC_SUITES, NO_CLUSTER, NO_SECOND_DATA_
 #[track_caller]
 pub fn skip(reason: &str) {
     let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
-    // Directly, since the harness shows no output of passed tests; and in one piece, since other
-    // threads print, too.
+    // The harness would capture `eprintln!`, and hide it for a passed test. A single write keeps
+    // the output of other threads out of the line.
     drop(std::io::stderr().write_all(notice(reason, is_ci).as_bytes()));
 }
 
@@ -36,6 +36,7 @@ fn notice(reason: &str, is_ci: bool) -> String {
         !is_ci || ACCEPTED_IN_CI.contains(&reason),
         "{reason}, but in CI this test has to run; as root: cargo xtask setup"
     );
+
     let thread = std::thread::current();
     format!("skipped: {}: {reason}\n", thread.name().unwrap_or("a test"))
 }

@@ -16,15 +16,18 @@ pub(super) const TARGET: Target = Target {
 const ACCEPTED_BIND: &[u8] = b"\x30\x0c\x02\x01\x01\x61\x07\x0a\x01\0\x04\0\x04\0";
 
 fn run(data: &[u8]) {
-    let passed = passed_on(data);
-    assert!(data.starts_with(&passed));
-    let with_next = [&passed, ACCEPTED_BIND].concat();
+    let output = passed_on(data);
+    assert!(data.starts_with(&output));
+
+    // The output ends between two messages, so another message can follow.
+    let with_next = [&output, ACCEPTED_BIND].concat();
     assert_eq!(passed_on(&with_next), with_next);
 }
 
 fn passed_on(data: &[u8]) -> Vec<u8> {
-    let (mut passed, mut context) = (Vec::new(), Context::from_waker(Waker::noop()));
-    let polled = pin!(cassmail_ldap::copy_messages(data, &mut passed)).poll(&mut context);
-    assert!(polled.is_ready());
-    passed
+    let mut output = Vec::new();
+    let mut context = Context::from_waker(Waker::noop());
+    let poll = pin!(cassmail_ldap::copy_messages(data, &mut output)).poll(&mut context);
+    assert!(poll.is_ready());
+    output
 }
