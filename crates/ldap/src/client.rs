@@ -1,4 +1,4 @@
-//! The requests of a check and of an import.
+//! The LDAP binds and searches with which a login is checked, and users are listed for an import.
 
 use std::fmt;
 use std::panic::AssertUnwindSafe;
@@ -13,28 +13,28 @@ use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Ldap, Scope, SearchEntry};
 
 use crate::connection::{Connection, LdapUrl, Transport};
-use crate::results::{failed, lost, of_user_bind, printable, succeeded};
+use crate::results::{check_success, connection_lost, failed, printable, user_bind_answer};
 use crate::service_login::ServiceLogin;
 use crate::users::{FLAGS, User, UserSearch, users_to_import};
 
-/// Maximum time for a whole check, and for the login of an import.
+/// Maximum time for a whole check, and for an import to connect and bind.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum time for listing all users.
 const LIST_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// Entries that are asked for at once (RFC 2696). Active Directory sends at most 1,000.
+/// Number of entries per page of results (RFC 2696). Active Directory sends at most 1,000.
 const PAGE_SIZE: i32 = 500;
 
 /// The client of one server.
 pub struct LdapClient {
     /// The server.
     pub url: LdapUrl,
-    /// None for anonymous searches.
+    /// The service account that searches; `None` for anonymous searches.
     pub login: Option<ServiceLogin>,
-    /// Where its users are.
+    /// Where and how users are searched.
     pub search: UserSearch,
-    /// How it is reached.
+    /// Opens the connections.
     pub transport: Transport,
 }
 
@@ -52,6 +52,7 @@ impl LdapServer for LdapClient {
             let mut is_password_sent = false;
             let requests = Box::pin(self.check_user(address, password, &mut is_password_sent));
             let answer = self.guarded(CHECK_TIMEOUT, requests).await;
+
             match answer {
                 Err(LdapError::Server(text)) if is_password_sent => {
                     Err(LdapError::Unanswered(text))
@@ -62,17 +63,7 @@ impl LdapServer for LdapClient {
     }
 
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
-        self.guarded(
-            LIST_TIMEOUT,
-            Box::pin(async {
-                let mut connection = self.guarded(CHECK_TIMEOUT, Box::pin(self.log_in())).await?;
-                let users = self.find(&mut connection.ldap, None).await?;
-                match users.iter().find(|user| user.hides_flags) {
-                    Some(user) => Err(unreadable(FLAGS, user)),
-                    None => Ok(users_to_import(users)),
-                }
-            }),
-        )
+        self.guarded(LIST_TIMEOUT, Box::pin(self.list_users()))
     }
 }
 
@@ -89,6 +80,7 @@ impl LdapClient {
         }))
     }
 
+    /// Connects, and binds as the service account if there is one.
     async fn log_in(&self) -> LdapResult<Connection> {
         let mut connection = self.transport.open(&self.url).await?;
         if let Some(login) = &self.login {
@@ -99,6 +91,8 @@ impl LdapClient {
         Ok(connection)
     }
 
+    /// Finds the user with an address, and binds as that user if there is a password. Sets
+    /// `is_password_sent` before the bind, so that the caller knows of it after a timeout, too.
     async fn check_user(
         &self,
         address: &Address,
@@ -107,61 +101,82 @@ impl LdapClient {
     ) -> LdapResult<LdapAnswer> {
         let mut connection = self.log_in().await?;
         let mut users = self.find(&mut connection.ldap, Some(address)).await?;
-        users.retain(|user| user.has(address));
-        match (&users[..], password.map(Secret::expose)) {
-            ([], _) => Ok(LdapAnswer::Refused("not found in LDAP")),
-            (
-                [
-                    User {
-                        refusal: Some(reason),
-                        ..
-                    },
-                ],
-                _,
-            ) => Ok(LdapAnswer::Refused(reason)),
-            ([user], None) if user.hides_flags => Err(unreadable(FLAGS, user)),
-            ([user], None) => Ok(LdapAnswer::Found(user.into())),
-            // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
-            ([_], Some("")) => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
-            ([user], Some(password)) => {
-                *is_password_sent = true;
-                let reply = connection.ldap.simple_bind(&user.dn, password).await;
-                of_user_bind(user.into(), &reply.map_err(lost)?)
-            }
-            // A disabled one counts, too: the mailbox and the app passwords may be a leaver's.
-            ([one, other, ..], _) => {
+        users.retain(|user| user.has_address(address));
+
+        let user = match &users[..] {
+            [] => return Ok(LdapAnswer::Refused("not found in LDAP")),
+            [user] => user,
+            // A disabled entry counts, too: the mailbox and the app passwords may belong to a
+            // person who has left.
+            [first, second, ..] => {
                 let text = format!(
                     "several entries have this address: {}; {}",
-                    one.dn, other.dn
+                    first.dn, second.dn
                 );
-                Err(LdapError::Entry(printable(text)))
+                return Err(LdapError::Entry(printable(text)));
+            }
+        };
+        if let Some(reason) = user.refusal {
+            return Ok(LdapAnswer::Refused(reason));
+        }
+
+        match password.map(Secret::expose) {
+            None if user.hides_flags => Err(unreadable(FLAGS, user)),
+            None => Ok(LdapAnswer::Found(user.into())),
+            // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
+            Some("") => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
+            Some(password) => {
+                *is_password_sent = true;
+                let reply = connection
+                    .ldap
+                    .simple_bind(&user.dn, password)
+                    .await
+                    .map_err(connection_lost)?;
+                user_bind_answer(user.into(), &reply)
             }
         }
     }
 
-    /// The entries with an address, or all. A partial answer is an error.
+    async fn list_users(&self) -> LdapResult<Vec<LdapUser>> {
+        let mut connection = self.guarded(CHECK_TIMEOUT, Box::pin(self.log_in())).await?;
+        let users = self.find(&mut connection.ldap, None).await?;
+
+        match users.iter().find(|user| user.hides_flags) {
+            Some(user) => Err(unreadable(FLAGS, user)),
+            None => Ok(users_to_import(users)),
+        }
+    }
+
+    /// Searches for the users with an address, or for all users. A partial result is an error.
     async fn find(&self, ldap: &mut Ldap, address: Option<&Address>) -> LdapResult<Vec<User>> {
         let UserSearch {
             base,
             address_attribute,
             ..
         } = &self.search;
+
         let mut adapters: Vec<Box<dyn Adapter<'static, String, Vec<String>>>> =
             vec![Box::new(EntriesOnly::new())];
         if address.is_none() {
             adapters.push(Box::new(PagedResults::new(PAGE_SIZE)));
         }
-        let (filter, attributes) = (self.search.filter(address), self.search.attributes());
-        let begun = ldap.streaming_search_with(adapters, base, Scope::Subtree, &filter, attributes);
-        let (mut entries, mut users) = (begun.await.map_err(lost)?, Vec::new());
-        while let Some(entry) = entries.next().await.map_err(lost)? {
-            let user = User::of(SearchEntry::construct(entry), self.transport.clock.wall());
+        let filter = self.search.filter(address);
+        let attributes = self.search.attributes();
+        let mut entries = ldap
+            .streaming_search_with(adapters, base, Scope::Subtree, &filter, attributes)
+            .await
+            .map_err(connection_lost)?;
+
+        let mut users = Vec::new();
+        while let Some(entry) = entries.next().await.map_err(connection_lost)? {
+            let user = User::from_entry(SearchEntry::construct(entry), self.transport.clock.wall());
             if user.addresses.is_empty() {
                 return Err(unreadable(address_attribute, &user));
             }
             users.push(user);
         }
-        succeeded(&format!("the search below {base}"), &entries.finish().await)?;
+
+        check_success(&format!("the search below {base}"), &entries.finish().await)?;
         Ok(users)
     }
 }

@@ -1,7 +1,7 @@
 //! Opens a connection to a server, with TLS.
 //!
-//! `ldap3` gets one end of a socket pair instead of the network. Its own TLS would add a dozen
-//! crates to the build, and leave no place for the limits of `framing`.
+//! `ldap3` gets one end of a socket pair instead of the TCP stream. Its own TLS support would add a
+//! dozen crates to the build, and would bypass the limits of `framing`.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -21,12 +21,12 @@ use tokio::task::JoinSet;
 use url::Url;
 
 use crate::framing::copy_messages;
-use crate::results::{failed, lost, succeeded};
+use crate::results::{check_success, connection_lost, failed};
 
-/// How long one address may take to answer, if there are others.
+/// Maximum time for connecting to an IP address, if the server has another one to try.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The name of the StartTLS request (RFC 4511 4.14.1).
+/// The OID of the StartTLS request (RFC 4511 4.14.1).
 const START_TLS: &str = "1.3.6.1.4.1.1466.20037";
 
 /// Maximum number of bytes from a server before TLS.
@@ -48,7 +48,7 @@ pub struct LdapUrl {
 enum TlsUse {
     Implicit,
     StartTls,
-    /// The URL names the loopback.
+    /// The host is `localhost` or a loopback address.
     Off,
 }
 
@@ -56,24 +56,30 @@ impl FromStr for LdapUrl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("expected ldaps://HOST[:PORT] or ldap://HOST[:PORT], got {text:?}");
-        let url = Url::parse(text).map_err(|_| wrong())?;
+        let invalid_url =
+            || format!("expected ldaps://HOST[:PORT] or ldap://HOST[:PORT], got {text:?}");
+        let url = Url::parse(text).map_err(|_| invalid_url())?;
         if url.path().len() > 1 || text.contains(['@', '?', '#', '%', ',']) {
-            return Err(wrong());
+            return Err(invalid_url());
         }
-        let host = url.host_str().ok_or_else(wrong)?.trim_matches(['[', ']']);
+
+        let host = url
+            .host_str()
+            .ok_or_else(invalid_url)?
+            .trim_matches(['[', ']']);
         let is_loopback =
             host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        let (port, tls) = match url.scheme() {
+        let (default_port, tls) = match url.scheme() {
             "ldaps" => (636, TlsUse::Implicit),
             "ldap" if is_loopback => (389, TlsUse::Off),
             "ldap" => (389, TlsUse::StartTls),
-            _ => return Err(wrong()),
+            _ => return Err(invalid_url()),
         };
+
         Ok(Self {
             text: text.to_owned(),
             host: host.to_owned(),
-            port: url.port().unwrap_or(port),
+            port: url.port().unwrap_or(default_port),
             tls,
         })
     }
@@ -84,7 +90,7 @@ impl FromStr for LdapUrl {
 pub struct Transport {
     /// Finds the addresses of servers.
     pub resolver: Arc<dyn Resolver>,
-    /// Verifies their certificates.
+    /// Verifies the certificates of servers.
     pub tls: TlsClient,
     /// Measures timeouts.
     pub clock: Arc<dyn Clock>,
@@ -97,9 +103,11 @@ pub(crate) struct Connection {
 }
 
 impl Transport {
+    /// Connects to a server. TLS is left out only if both the URL and the peer are on the loopback.
     pub(crate) async fn open(&self, url: &LdapUrl) -> LdapResult<Connection> {
         let mut stream = self.connect(url).await?;
         stream.set_nodelay(true).map_err(failed)?;
+
         match url.tls {
             TlsUse::Off if stream.peer_addr().map_err(failed)?.ip().is_loopback() => {
                 return Connection::over(stream).await;
@@ -107,23 +115,28 @@ impl Transport {
             TlsUse::Off | TlsUse::StartTls => start_tls(&mut stream).await?,
             TlsUse::Implicit => {}
         }
+
         let server = ServerIdentity {
             name: url.host.clone(),
             certificate: CertificateCheck::Authorities,
             client_certificate: None,
         };
-        let secured = Box::pin(self.tls.connect(stream, &server)).await;
-        Connection::over(Box::new(secured.map_err(|error| not_secured(&error))?.0)).await
+        let (stream, _) = Box::pin(self.tls.connect(stream, &server))
+            .await
+            .map_err(|error| handshake_error(&error))?;
+        Connection::over(Box::new(stream)).await
     }
 
     /// Connects to the first address that answers.
     async fn connect(&self, url: &LdapUrl) -> LdapResult<TcpStream> {
-        let found = self.resolver.configured_host(&url.host, 0).await.result;
-        let found =
-            found.map_err(|error| failed(format!("failed to find {}: {error}", url.host)))?;
-        let (last, others) = found
+        let lookup = self.resolver.configured_host(&url.host, 0).await;
+        let addresses = lookup
+            .result
+            .map_err(|error| failed(format!("failed to find {}: {error}", url.host)))?;
+        let (last, others) = addresses
             .split_last()
             .ok_or_else(|| failed("the server has no address"))?;
+
         let connect = |address: IpAddr| async move {
             TcpStream::connect((address, url.port))
                 .await
@@ -162,25 +175,28 @@ impl Connection {
     }
 }
 
-fn not_secured(error: &std::io::Error) -> LdapError {
+fn handshake_error(error: &std::io::Error) -> LdapError {
     match tls_failure(error) {
         TlsFailure::Untrusted => failed(format!("{error}; see tls.ca_certificates")),
         _ => failed(error),
     }
 }
 
-/// The request has a session of its own, so nothing that came in clear is read under TLS.
+/// Sends StartTLS in an LDAP session of its own, so that no buffered plaintext can be mistaken for
+/// an answer under TLS.
 async fn start_tls(stream: &mut TcpStream) -> LdapResult<()> {
     let (mut ldap, transfer) = attach(stream, MAX_START_TLS_SIZE).await?;
     let request = async move {
         let name = Some(START_TLS.to_owned());
         ldap.extended(Exop { name, val: None }).await
     };
+
     let (answer, ()) = tokio::join!(request, transfer);
-    succeeded("StartTLS", &answer.map_err(lost)?.1)
+    check_success("StartTLS", &answer.map_err(connection_lost)?.1)
 }
 
-/// Begins a session. The future moves its bytes until the session is dropped, or the stream ends.
+/// Starts an LDAP session on a stream, from which at most `max_size` bytes are read. The returned
+/// future transfers the data until the session is dropped or the stream ends.
 async fn attach(
     stream: impl AsyncRead + AsyncWrite,
     max_size: u64,
@@ -191,18 +207,20 @@ async fn attach(
     let (driver, ldap) = LdapConnAsync::with_settings(settings, "ldapi:///")
         .await
         .map_err(failed)?;
+
     let copying = async move {
-        let ((from_server, mut to_server), (mut requests, answers)) = (split(stream), ours.split());
+        let (from_server, mut to_server) = split(stream);
+        let (mut requests, answers) = ours.split();
         tokio::select! {
             _ = copy_messages(from_server.take(max_size), answers) => {}
             _ = copy(&mut requests, &mut to_server) => {}
         }
     };
-    // What fails here also fails the request that waits.
-    Ok((
-        ldap,
-        async move { drop(tokio::join!(driver.drive(), copying)) },
-    ))
+    let transfer = async move {
+        // An error here also fails the pending request, which reports it.
+        let _ = tokio::join!(driver.drive(), copying);
+    };
+    Ok((ldap, transfer))
 }
 
 #[cfg(test)]

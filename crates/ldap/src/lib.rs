@@ -1,7 +1,7 @@
 //! Asks LDAP servers and Active Directory for users, and checks their passwords there.
 //!
-//! Each question has a connection of its own, so none stays bound as a user. Referrals are never
-//! followed: passwords go only to the configured servers.
+//! Each check and each import opens its own connection, so no connection stays bound as a user.
+//! Referrals are never followed: passwords go only to the configured servers.
 //!
 //! Not here, on purpose: which server is asked, caches and limits (`login/ldap` of the service).
 //!

@@ -17,7 +17,7 @@ const MAX_TEXT_LENGTH: usize = 300;
 pub(crate) const DISABLED: &str = "disabled in LDAP";
 pub(crate) const EXPIRED: &str = "account has expired in LDAP";
 
-/// Active Directory adds an error code of Windows to its refusals.
+/// The Windows error codes that Active Directory adds to a refused bind, with their meanings.
 const WINDOWS_REASONS: [(&str, &str); 8] = [
     ("data 52e", WRONG_PASSWORD),
     ("data 530", "LDAP allows no login at this time"),
@@ -30,27 +30,27 @@ const WINDOWS_REASONS: [(&str, &str); 8] = [
 ];
 
 /// The meaning of the reply to a bind as this user.
-pub(crate) fn of_user_bind(user: LdapUser, reply: &Reply) -> LdapResult<LdapAnswer> {
+pub(crate) fn user_bind_answer(user: LdapUser, reply: &Reply) -> LdapResult<LdapAnswer> {
     match reply.rc {
         INVALID_CREDENTIALS => Ok(LdapAnswer::Refused(
             windows_reason(reply).unwrap_or(WRONG_PASSWORD),
         )),
-        // Some servers answer so for a locked entry, or one without a password.
+        // Some servers use these codes for an entry that is locked or has no password.
         CONSTRAINT_VIOLATION | INAPPROPRIATE_AUTHENTICATION | UNWILLING_TO_PERFORM => {
             Err(LdapError::Entry(printable(format!(
                 "the login of {} failed: {reply}",
                 user.dn
             ))))
         }
-        _ => succeeded("the login of a user", reply).map(|()| LdapAnswer::Found(user)),
+        _ => check_success("the login of a user", reply).map(|()| LdapAnswer::Found(user)),
     }
 }
 
 fn windows_reason(reply: &Reply) -> Option<&'static str> {
-    let known = WINDOWS_REASONS
+    WINDOWS_REASONS
         .iter()
-        .find(|(code, _)| reply.text.contains(code));
-    known.map(|(_, reason)| *reason)
+        .find(|(code, _)| reply.text.contains(code))
+        .map(|(_, reason)| *reason)
 }
 
 /// Whether Active Directory has counted a bind toward a lockout.
@@ -58,7 +58,8 @@ pub(crate) fn is_counted_by_windows(reply: &Reply) -> bool {
     windows_reason(reply) == Some(WRONG_PASSWORD)
 }
 
-pub(crate) fn succeeded(request: &str, reply: &Reply) -> LdapResult<()> {
+/// Turns each result code except success into an error that names the request.
+pub(crate) fn check_success(request: &str, reply: &Reply) -> LdapResult<()> {
     match (reply.rc, windows_reason(reply)) {
         (SUCCESS, _) => Ok(()),
         (_, Some(reason)) => Err(failed(format!("{request} failed: {reason}"))),
@@ -70,11 +71,13 @@ pub(crate) fn failed(error: impl Display) -> LdapError {
     LdapError::Server(printable(error))
 }
 
-/// The errors of a request without a reply name only the channels within `ldap3`.
-pub(crate) fn lost(_: ldap3::LdapError) -> LdapError {
+/// The error for a request without a reply. The error of `ldap3` is dropped, since it names only
+/// internal channels.
+pub(crate) fn connection_lost(_: ldap3::LdapError) -> LdapError {
     failed("the server has closed the connection, or does not speak LDAP on this port")
 }
 
+/// Makes text from a server safe to show: removes control characters, and shortens it.
 pub(crate) fn printable(text: impl Display) -> String {
     text.to_string()
         .chars()

@@ -1,7 +1,7 @@
-//! Logs in as the entry that searches, without locking it out.
+//! Binds as the service account (`bind_dn`), without locking it out.
 //!
-//! Each login of a user needs this one. With a mistyped password, Active Directory would lock the
-//! entry within seconds, and it would stay locked after the password is corrected.
+//! Each check of a user begins with this bind. With a mistyped password, Active Directory would
+//! lock the service account within seconds, and keep it locked after the password is corrected.
 
 use std::time::{Duration, SystemTime};
 
@@ -10,16 +10,17 @@ use cassmail_service::LdapResult;
 use ldap3::Ldap;
 use tokio::sync::Mutex;
 
-use crate::results::{failed, is_counted_by_windows, lost, succeeded};
+use crate::results::{check_success, connection_lost, failed, is_counted_by_windows};
 
 /// The pause after the first refusal: the directory may be about to get the new password.
 const FIRST_PAUSE: Duration = Duration::from_mins(2);
 
-/// The entry as which cassmail searches one server.
+/// The service account with which cassmail searches one server.
 pub struct ServiceLogin {
     dn: String,
     read_password: Box<dyn Fn() -> Result<SavedPassword, String> + Send + Sync>,
-    /// Locked during the bind, unless the password has been accepted.
+    /// Stays locked during a bind with any password but the accepted one, so that concurrent logins
+    /// do not all send a wrong password.
     known: Mutex<KnownPasswords>,
 }
 
@@ -34,11 +35,16 @@ pub struct SavedPassword {
 
 #[derive(Default)]
 struct KnownPasswords {
-    /// It never has to wait: Active Directory does not count the two passwords before the current
-    /// one, nor binds as an entry that has been moved.
+    /// The last accepted password; binds with it are never delayed. They cause no lockout: Active
+    /// Directory counts neither the two previous passwords nor binds as an entry that has moved.
     accepted: Option<Secret>,
-    /// With the time of the next try.
-    refused: Option<(SavedPassword, Moment)>,
+    refused: Option<RefusedPassword>,
+}
+
+/// A password that Active Directory has refused, and counted toward a lockout.
+struct RefusedPassword {
+    password: SavedPassword,
+    retry_at: Moment,
 }
 
 impl ServiceLogin {
@@ -54,40 +60,53 @@ impl ServiceLogin {
         }
     }
 
+    /// Binds with the saved password. Fails without a request if that was refused recently.
     pub(crate) async fn bind(&self, ldap: &mut Ldap, clock: &dyn Clock) -> LdapResult<()> {
         let mut known = self.known.lock().await;
         let password = (self.read_password)().map_err(failed)?;
-        if let Some((_, due)) = known.refused.as_mut().filter(|it| it.0 == password) {
-            if clock.now() < *due {
+
+        if let Some(refusal) = &mut known.refused
+            && refusal.password == password
+        {
+            if clock.now() < refusal.retry_at {
                 return Err(failed(format!(
                     "bind_dn or password_file is wrong; to avoid a lockout, the next try is when \
                      that file is saved again, or in {} minutes",
-                    due.since(clock.now()).as_secs().div_ceil(60)
+                    refusal.retry_at.since(clock.now()).as_secs().div_ceil(60)
                 )));
             }
-            // The server may count this try although no answer comes.
-            *due = next_try(clock);
+            // The server may count this try even if it does not answer.
+            refusal.retry_at = next_try(clock);
         }
-        let held = (known.accepted.as_ref() != Some(&password.secret)).then_some(known);
-        let reply = ldap.simple_bind(&self.dn, password.secret.expose()).await;
-        let reply = reply.map_err(lost)?;
-        let result = succeeded("the login with bind_dn and password_file", &reply);
-        if let Some(mut known) = held {
+
+        // For the accepted password, this releases the lock.
+        let is_unproven = known.accepted.as_ref() != Some(&password.secret);
+        let guard = is_unproven.then_some(known);
+
+        let reply = ldap
+            .simple_bind(&self.dn, password.secret.expose())
+            .await
+            .map_err(connection_lost)?;
+        let result = check_success("the login with bind_dn and password_file", &reply);
+
+        if let Some(mut known) = guard {
             if result.is_ok() {
                 known.accepted = Some(password.secret.clone());
             }
-            let due = match &known.refused {
-                Some((last, _)) if last.secret == password.secret => next_try(clock),
+            let retry_at = match &known.refused {
+                Some(refusal) if refusal.password.secret == password.secret => next_try(clock),
                 _ => clock.now().after(FIRST_PAUSE),
             };
-            known.refused = is_counted_by_windows(&reply).then_some((password, due));
+            known.refused =
+                is_counted_by_windows(&reply).then_some(RefusedPassword { password, retry_at });
         }
         result
     }
 }
 
-/// A full hour, so that all nodes leave the same gap: by default, Active Directory forgets wrong
-/// passwords 30 minutes after the last one from anywhere.
+/// The first top of the hour that is at least 30 minutes away. All nodes retry then, which leaves a
+/// common gap: by default, Active Directory resets its count 30 minutes after the last wrong
+/// password from any client.
 fn next_try(clock: &dyn Clock) -> Moment {
     const HOUR: u64 = 3600;
     let now = clock.wall().as_secs();

@@ -12,9 +12,10 @@ use crate::results::{DISABLED, EXPIRED, printable};
 pub(crate) const FLAGS: &str = "userAccountControl";
 const DISABLED_FLAG: i64 = 2;
 
-/// The attribute of Active Directory with the end of an account, in 100 ns since 1601; 0 for none.
+/// The attribute of Active Directory with an account's expiry, in ticks since 1601; 0 for never.
 const EXPIRY: &str = "accountExpires";
 const SECONDS_FROM_1601_TO_1970: i64 = 11_644_473_600;
+const TICKS_PER_SECOND: i64 = 10_000_000;
 
 /// An attribute that each account of Active Directory has, and that all may read.
 const LOGON_NAME: &str = "sAMAccountName";
@@ -40,14 +41,16 @@ impl UserSearch {
                 "base: expected a DN, such as \"dc=example,dc=org\", got {base:?}"
             ));
         }
-        let is_letter = |c: char| c.is_ascii_alphanumeric() || c == '-';
+
+        let is_name_character = |c: char| c.is_ascii_alphanumeric() || c == '-';
         if !address_attribute.starts_with(char::is_alphabetic)
-            || !address_attribute.chars().all(is_letter)
+            || !address_attribute.chars().all(is_name_character)
         {
             return Err(format!(
                 "address_attribute: expected a name, such as \"mail\", got {address_attribute:?}"
             ));
         }
+
         // Other programs replace `%s` or `{0}` with the user; here such a filter would find nobody.
         if !filter.starts_with('(')
             || filter.contains("=%")
@@ -59,6 +62,7 @@ impl UserSearch {
                  \"(objectClass=person)\", got {filter:?}"
             ));
         }
+
         Ok(Self {
             base: base.to_owned(),
             address_attribute: address_attribute.to_owned(),
@@ -73,14 +77,14 @@ impl UserSearch {
             Some(address) => address
                 .spellings()
                 .iter()
-                .map(|one| term(&ldap_escape(one.to_string())))
+                .map(|spelling| term(&ldap_escape(spelling.to_string())))
                 .collect(),
             None => term("*"),
         };
         format!("(&{}(|{terms}))", self.filter)
     }
 
-    /// The attributes that [`User::of`] reads.
+    /// The attributes that [`User::from_entry`] reads.
     pub(crate) fn attributes(&self) -> Vec<String> {
         [
             &self.address_attribute,
@@ -101,52 +105,55 @@ pub(crate) struct User {
     pub(crate) dn: String,
     id: Option<String>,
     pub(crate) addresses: Vec<String>,
-    /// Why it may not log in. A bind would say so, too, but app passwords need none.
+    /// Why the user may not log in. A bind would fail, too, but app passwords need no bind.
     pub(crate) refusal: Option<&'static str>,
-    /// Whether Active Directory does not show if it is disabled.
+    /// Whether Active Directory withholds [`FLAGS`], so that the user may be disabled.
     pub(crate) hides_flags: bool,
 }
 
 impl User {
-    pub(crate) fn of(mut entry: SearchEntry, now: UnixTime) -> Self {
-        let mut take = |wanted: &str| {
-            let found = entry
-                .attrs
-                .extract_if(|name, _| name.eq_ignore_ascii_case(wanted))
-                .next();
-            found.map(|(_, values)| values.concat())
-        };
-        let [flags, expiry] = [FLAGS, EXPIRY].map(|name| take(name)?.parse::<i64>().ok());
-        let hides_flags = take(LOGON_NAME).is_some() && flags.is_none();
-        // `ldap3` takes a GUID for text if it happens to be UTF-8.
-        let mut binary = entry.bin_attrs.iter();
-        let binary = binary.find(|(name, _)| name.eq_ignore_ascii_case(GUID));
-        let text = take(GUID).or(take(UUID)).map(String::into_bytes);
-        let id = binary.map(|(_, values)| values.concat()).or(text);
-        let id = id.filter(|id| (1..=MAX_ID_LENGTH).contains(&id.len()));
-        let now = (now.as_secs().cast_signed() + SECONDS_FROM_1601_TO_1970) * 10_000_000;
+    pub(crate) fn from_entry(mut entry: SearchEntry, now: UnixTime) -> Self {
+        let id = take_id(&mut entry);
+        let flags = take_number(&mut entry, FLAGS);
+        let expiry = take_number(&mut entry, EXPIRY);
+        let is_active_directory = take_text(&mut entry, LOGON_NAME).is_some();
+
+        // Only the address attribute is left. The server may have returned it under another name.
+        let addresses = entry
+            .attrs
+            .values()
+            .flatten()
+            .map(|value| value.trim().to_owned())
+            .collect();
+
+        let now = (now.as_secs().cast_signed() + SECONDS_FROM_1601_TO_1970) * TICKS_PER_SECOND;
         let refusal = match (flags, expiry) {
             (Some(flags), _) if flags & DISABLED_FLAG != 0 => Some(DISABLED),
             (_, Some(end @ 1..)) if end <= now => Some(EXPIRED),
             _ => None,
         };
-        // What is left has the addresses, perhaps under another name of their attribute.
-        let addresses = entry.attrs.values().flatten();
-        let addresses = addresses.map(|value| value.trim().to_owned()).collect();
+
         Self {
             dn: entry.dn,
-            id: id.as_deref().map(hex),
+            id,
             addresses,
             refusal,
-            hides_flags,
+            hides_flags: is_active_directory && flags.is_none(),
         }
     }
 
-    /// Servers compare more loosely, some without accents. That must open no other mailbox.
-    pub(crate) fn has(&self, address: &Address) -> bool {
-        let folded = |one: &Address| one.with_local(one.local().to_lowercase()).canonical();
-        let mut own = self.addresses.iter().filter_map(|text| text.parse().ok());
-        own.any(|own| folded(&own) == folded(address))
+    /// Whether the user has this address, ignoring case. Servers match more loosely, and some
+    /// ignore accents, which must not open another user's mailbox.
+    pub(crate) fn has_address(&self, address: &Address) -> bool {
+        let fold_case = |address: &Address| {
+            address
+                .with_local(address.local().to_lowercase())
+                .canonical()
+        };
+        self.addresses
+            .iter()
+            .filter_map(|text| text.parse().ok())
+            .any(|candidate| fold_case(&candidate) == fold_case(address))
     }
 }
 
@@ -160,16 +167,47 @@ impl From<&User> for LdapUser {
     }
 }
 
-/// Users who may not log in keep only the addresses that others have, too: these open no mailbox.
+/// Removes a text attribute from an entry, and returns its value.
+fn take_text(entry: &mut SearchEntry, attribute: &str) -> Option<String> {
+    entry
+        .attrs
+        .extract_if(|name, _| name.eq_ignore_ascii_case(attribute))
+        .next()
+        .map(|(_, values)| values.concat())
+}
+
+fn take_number(entry: &mut SearchEntry, attribute: &str) -> Option<i64> {
+    take_text(entry, attribute)?.parse().ok()
+}
+
+/// Removes [`GUID`] and [`UUID`] from the text attributes of an entry, and returns its ID in hex.
+fn take_id(entry: &mut SearchEntry) -> Option<String> {
+    let binary_guid = entry
+        .bin_attrs
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(GUID))
+        .map(|(_, values)| values.concat());
+    // `ldap3` treats a GUID as text if it happens to be valid UTF-8.
+    let text_guid = take_text(entry, GUID).map(String::into_bytes);
+    let uuid = take_text(entry, UUID).map(String::into_bytes);
+
+    let id = binary_guid.or(text_guid).or(uuid)?;
+    (1..=MAX_ID_LENGTH).contains(&id.len()).then(|| hex(&id))
+}
+
+/// The users as an import sees them. A disabled or expired user keeps only the addresses that an
+/// enabled user has, too, so that the import finds those ambiguous, as a login would.
 pub(crate) fn users_to_import(mut users: Vec<User>) -> Vec<LdapUser> {
-    let allowed = users.iter().filter(|user| user.refusal.is_none());
-    let in_use: HashSet<_> = allowed
+    let enabled_addresses: HashSet<_> = users
+        .iter()
+        .filter(|user| user.refusal.is_none())
         .flat_map(|user| &user.addresses)
-        .map(|one| one.to_lowercase())
+        .map(|address| address.to_lowercase())
         .collect();
+
     for user in &mut users {
         user.addresses
-            .retain(|one| in_use.contains(&one.to_lowercase()));
+            .retain(|address| enabled_addresses.contains(&address.to_lowercase()));
     }
     users.iter().map(LdapUser::from).collect()
 }
@@ -187,7 +225,7 @@ mod tests {
             attrs,
             bin_attrs: HashMap::new(),
         };
-        User::of(entry, UnixTime::from_secs(1_700_000_000))
+        User::from_entry(entry, UnixTime::from_secs(1_700_000_000))
     }
 
     #[test]
@@ -199,7 +237,7 @@ mod tests {
 
     #[test]
     fn a_wrong_setting_is_named() {
-        for (base, attribute, filter, named) in [
+        for (base, attribute, filter, setting) in [
             ("a.example", "mail", "(a=b)", "base"),
             ("dc=a", "mail=*)(x", "(a=b)", "address_attribute"),
             ("dc=a", "mail", "a=b", "filter"),
@@ -209,7 +247,7 @@ mod tests {
             assert!(
                 UserSearch::new(base, attribute, filter)
                     .unwrap_err()
-                    .starts_with(named)
+                    .starts_with(setting)
             );
         }
     }
@@ -239,7 +277,7 @@ mod tests {
     #[test]
     fn an_address_may_differ_in_case_but_not_in_accents() {
         let address = "jose@a.example".parse().unwrap();
-        assert!(user("Mail", "Jose@A.example ").has(&address));
-        assert!(!user("mail", "jos\u{e9}@a.example").has(&address));
+        assert!(user("Mail", "Jose@A.example ").has_address(&address));
+        assert!(!user("mail", "jos\u{e9}@a.example").has_address(&address));
     }
 }

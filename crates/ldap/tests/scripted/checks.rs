@@ -10,12 +10,14 @@ use crate::server::{Ending, PASSWORD, SERVICE_PASSWORD, ScriptedServer};
 
 #[tokio::test]
 async fn only_result_49_refuses_a_user_and_the_code_of_windows_gives_the_reason() {
-    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = accepted_login();
     let bob = LdapUser {
         dn: "cn=bob".to_owned(),
         id: None,
         addresses: vec![BOB.to_owned()],
     };
+
     for (code, text, expected) in [
         (0, "", Some(LdapAnswer::Found(bob))),
         (49, "", Some(LdapAnswer::Refused(WRONG_PASSWORD))),
@@ -50,9 +52,12 @@ async fn an_empty_password_is_refused_although_the_server_would_accept_it() {
 
 #[tokio::test]
 async fn with_two_entries_the_password_is_tried_for_neither() {
-    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = accepted_login();
     answers[1].splice(..0, entry(2, "cn=other\r\n"));
+
     let (answer, sent) = server.check(PASSWORD, &answers).await;
+
     let Err(LdapError::Entry(text)) = answer else {
         panic!("{answer:?}")
     };
@@ -62,7 +67,9 @@ async fn with_two_entries_the_password_is_tried_for_neither() {
 
 #[tokio::test]
 async fn a_search_that_fails_after_an_entry_is_an_error_of_the_server() {
-    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = accepted_login();
+
     for (code, text) in [
         (3, "time limit"),
         (4, "size limit"),
@@ -87,6 +94,7 @@ async fn silence_at_any_request_ends_at_the_timeout() {
             answer.unwrap_err().to_string(),
             "no answer within 5 seconds"
         );
+
         server.ending = Ending::Silence(Duration::from_secs(seconds_of_listing));
         let error = server.users(&listing()[..answered]).await.unwrap_err();
         assert!(error.to_string().starts_with("no answer"), "{error}");
@@ -95,25 +103,31 @@ async fn silence_at_any_request_ends_at_the_timeout() {
 
 #[tokio::test]
 async fn the_address_of_a_disabled_user_opens_nothing_for_a_successor() {
-    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = accepted_login();
     answers[1].splice(
         ..0,
         entry_with(2, "cn=leaver", &[("userAccountControl", "514")]),
     );
+
     let (answer, _) = server.check(PASSWORD, &answers).await;
+
     assert!(matches!(answer, Err(LdapError::Entry(_))), "{answer:?}");
     assert_eq!(server.users(&answers).await.unwrap(), [[BOB], [BOB]]);
 }
 
 #[tokio::test]
 async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
-    let (server, mut answers) = (ScriptedServer::in_clear().await, accepted_login());
-    let hiding = entry_with(2, "cn=bob", &[("sAMAccountName", "bob")]);
-    answers[1] = [hiding, result(2, SEARCH_DONE, 0, "")].concat();
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = accepted_login();
+    let entry_without_flags = entry_with(2, "cn=bob", &[("sAMAccountName", "bob")]);
+    answers[1] = [entry_without_flags, result(2, SEARCH_DONE, 0, "")].concat();
+
     let errors = [
         server.find(&answers).await.err(),
         server.users(&answers).await.err(),
     ];
+
     for error in errors {
         assert!(
             error
@@ -127,19 +141,24 @@ async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
 
 #[tokio::test]
 async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
-    let (server, mut sent_at) = (ScriptedServer::in_clear().await, Vec::new());
+    let server = ScriptedServer::in_clear().await;
     let to_full_hour = 3600 - server.clock.wall().as_secs() % 3600;
     server
         .clock
         .advance(Duration::from_secs(to_full_hour) + Duration::from_mins(40));
+
+    let mut sent_at = Vec::new();
     for minute in 40..240 {
         // One try gets no answer.
         let reply = (minute != 120).then(|| result(1, BIND, 49, "data 52e"));
         let (answer, sent) = server.check(PASSWORD, &[reply.unwrap_or_default()]).await;
         assert!(matches!(answer, Err(LdapError::Server(_))), "{answer:?}");
-        sent_at.extend(sent.contains(SERVICE_PASSWORD).then_some(minute));
+        if sent.contains(SERVICE_PASSWORD) {
+            sent_at.push(minute);
+        }
         server.clock.advance(Duration::from_mins(1));
     }
+
     assert_eq!(sent_at, [40, 42, 120, 180]);
     server.find(&accepted_login()).await.unwrap();
 }

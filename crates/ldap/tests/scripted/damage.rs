@@ -6,18 +6,18 @@ use cassmail_service::{LdapAnswer, LdapError};
 use crate::messages::{BOB, EXTENDED, accepted_login, listing, nested, page_with_control, success};
 use crate::server::{PASSWORD, ScriptedServer};
 
-/// The answers up to each byte before their end.
-fn cuts(answers: &[Vec<u8>]) -> Vec<Vec<Vec<u8>>> {
-    let mut cuts = Vec::new();
+/// Each way in which a sequence of answers can break off before its last byte.
+fn truncations(answers: &[Vec<u8>]) -> Vec<Vec<Vec<u8>>> {
+    let mut truncations = Vec::new();
     for (index, last) in answers.iter().enumerate() {
         for length in 0..last.len() {
-            cuts.push([&answers[..index], &[last[..length].to_vec()]].concat());
+            truncations.push([&answers[..index], &[last[..length].to_vec()]].concat());
         }
     }
-    cuts
+    truncations
 }
 
-/// The answers up to one in which a few bytes are changed.
+/// A random prefix of the answers, with a few bytes of its last answer changed.
 fn mutated(answers: &[Vec<u8>], random: &mut Random) -> Vec<Vec<u8>> {
     let mut answers = answers[..=random.below(answers.len())].to_vec();
     let last = answers.last_mut().unwrap();
@@ -35,7 +35,7 @@ fn mutated(answers: &[Vec<u8>], random: &mut Random) -> Vec<Vec<u8>> {
 #[tokio::test]
 async fn a_check_that_breaks_off_at_any_byte_neither_accepts_nor_refuses() {
     let server = ScriptedServer::in_clear().await;
-    for answers in cuts(&accepted_login()) {
+    for answers in truncations(&accepted_login()) {
         let (answer, _) = server.check(PASSWORD, &answers).await;
         let is_expected = matches!(
             (answers.len(), answer),
@@ -49,7 +49,7 @@ async fn a_check_that_breaks_off_at_any_byte_neither_accepts_nor_refuses() {
 async fn a_listing_that_breaks_off_at_any_byte_lists_nobody() {
     let server = ScriptedServer::in_clear().await;
     assert_eq!(server.users(&listing()).await.unwrap(), [[BOB], [BOB]]);
-    for answers in cuts(&listing()) {
+    for answers in truncations(&listing()) {
         assert!(server.users(&answers).await.is_err(), "{answers:x?}");
     }
 }
@@ -57,16 +57,22 @@ async fn a_listing_that_breaks_off_at_any_byte_lists_nobody() {
 #[tokio::test]
 async fn mutated_answers_cause_no_hang_and_no_panic_in_the_caller() {
     let server = ScriptedServer::in_clear().await;
-    let secured = ScriptedServer::with_start_tls().await;
+    let start_tls_server = ScriptedServer::with_start_tls().await;
+
     for seed in 0..500 {
         let random = &mut Random::new(seed);
         let answers = mutated(&accepted_login(), random);
         if let (Ok(LdapAnswer::Found(_)), sent) = server.check(PASSWORD, &answers).await {
             assert!(answers.len() == 3 && sent.contains(PASSWORD), "{seed}");
         }
+
         drop(server.users(&mutated(&listing(), random)).await);
+
         let answers = mutated(&[success(1, EXTENDED)], random);
-        assert!(secured.check(PASSWORD, &answers).await.0.is_err(), "{seed}");
+        assert!(
+            start_tls_server.check(PASSWORD, &answers).await.0.is_err(),
+            "{seed}"
+        );
     }
 }
 
@@ -79,9 +85,11 @@ async fn a_deeply_nested_answer_does_not_overflow_the_stack() {
 
 #[tokio::test]
 async fn a_deeply_nested_control_does_not_overflow_the_stack() {
-    let (server, mut answers, mut value) =
-        (ScriptedServer::in_clear().await, listing(), Vec::new());
-    // With the shortest headers, up to the limit and far beyond.
+    let server = ScriptedServer::in_clear().await;
+    let mut answers = listing();
+    let mut value = Vec::new();
+
+    // The shortest headers nest deepest. One size is at the limit for values, one far beyond it.
     for size in [4092, 65_000] {
         while value.len() < size {
             let header = match u16::try_from(value.len()).unwrap().to_be_bytes() {
@@ -92,6 +100,7 @@ async fn a_deeply_nested_control_does_not_overflow_the_stack() {
             value = [header, value].concat();
         }
         answers[1] = page_with_control(2, &value);
+
         assert!(server.users(&answers).await.is_err());
     }
 }

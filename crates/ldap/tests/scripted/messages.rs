@@ -15,7 +15,7 @@ const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 const CONTROLS: u8 = 0xa0;
 
-/// Each length has four bytes, as in the sequences of Active Directory.
+/// The tag and length of a BER element. The length has four bytes, as Active Directory writes it.
 fn header(tag: u8, length: usize) -> Vec<u8> {
     [
         &[tag, 0x84][..],
@@ -54,19 +54,23 @@ pub(crate) fn entry(id: u8, dn: &str) -> Vec<u8> {
     entry_with(id, dn, &[])
 }
 
-/// An entry with Bob's address and further attributes.
-pub(crate) fn entry_with(id: u8, dn: &str, further: &[(&str, &str)]) -> Vec<u8> {
+/// An entry with Bob's address and additional attributes.
+pub(crate) fn entry_with(id: u8, dn: &str, additional: &[(&str, &str)]) -> Vec<u8> {
     let attribute = |(name, value): &(&str, &str)| {
         element(SEQUENCE, &[&string(name), &element(SET, &[&string(value)])])
     };
-    let all: Vec<_> = [("mail", BOB)]
+    let attributes: Vec<_> = [("mail", BOB)]
         .iter()
-        .chain(further)
+        .chain(additional)
         .flat_map(attribute)
         .collect();
+
     message(
         id,
-        &element(SEARCH_ENTRY, &[&string(dn), &element(SEQUENCE, &[&all])]),
+        &element(
+            SEARCH_ENTRY,
+            &[&string(dn), &element(SEQUENCE, &[&attributes])],
+        ),
     )
 }
 
@@ -83,7 +87,7 @@ pub(crate) fn page_with_control(id: u8, value: &[u8]) -> Vec<u8> {
     [entry(id, "cn=bob"), message(id, &done.concat())].concat()
 }
 
-/// Sequences within each other.
+/// Empty sequences, nested `depth` levels deep.
 pub(crate) fn nested(depth: usize) -> Vec<u8> {
     let size = header(SEQUENCE, 0).len();
     (0..depth)
@@ -94,8 +98,8 @@ pub(crate) fn nested(depth: usize) -> Vec<u8> {
 
 /// The answers to the service's bind, the search and the user's bind.
 pub(crate) fn accepted_login() -> [Vec<u8>; 3] {
-    let found = [entry(2, "cn=bob"), success(2, SEARCH_DONE)];
-    [success(1, BIND), found.concat(), success(3, BIND)]
+    let search = [entry(2, "cn=bob"), success(2, SEARCH_DONE)];
+    [success(1, BIND), search.concat(), success(3, BIND)]
 }
 
 /// The answers to the service's bind, and to the requests for two pages.

@@ -24,7 +24,7 @@ const HANG_TIMEOUT: Duration = Duration::from_mins(2);
 #[derive(Clone, Copy)]
 pub(crate) enum Ending {
     Close,
-    /// It reads another request, and this time passes.
+    /// Reads one more request, and advances the client's clock by this time instead of answering.
     Silence(Duration),
 }
 
@@ -37,23 +37,24 @@ pub(crate) struct ScriptedServer {
 
 impl ScriptedServer {
     pub(crate) async fn in_clear() -> Self {
-        Self::named("127.0.0.1").await
+        Self::with_host("127.0.0.1").await
     }
 
     pub(crate) async fn with_start_tls() -> Self {
-        Self::named("dc.example").await
+        Self::with_host("dc.example").await
     }
 
-    async fn named(host: &str) -> Self {
+    async fn with_host(host: &str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
+
         let clock = ManualClock::starting_at(UnixTime::from_secs(0));
         let resolver = DnsResolver::from_table(
             "dc.example A 127.0.0.1",
             AllowedNetworks::default(),
             DnsLimits::default(),
         );
-        let nobody = Authorities::Fingerprint([0; 32]);
+        let no_authority = Authorities::Fingerprint([0; 32]);
         let client = LdapClient {
             url: format!("ldap://{host}:{port}").parse().unwrap(),
             login: Some(ServiceLogin::new("cn=cassmail".to_owned(), || {
@@ -65,10 +66,11 @@ impl ScriptedServer {
             search: UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
             transport: Transport {
                 resolver: Arc::new(resolver.unwrap()),
-                tls: TlsClient::new(&nobody, &ProcessClock::manual().0).unwrap(),
+                tls: TlsClient::new(&no_authority, &ProcessClock::manual().0).unwrap(),
                 clock: Arc::new(clock.clone()),
             },
         };
+
         Self {
             ending: Ending::Close,
             listener,
@@ -83,29 +85,37 @@ impl ScriptedServer {
         password: &str,
         answers: &[Vec<u8>],
     ) -> (LdapResult<LdapAnswer>, String) {
-        let (address, password) = (BOB.parse().unwrap(), Secret::new(password.to_owned()));
-        self.during(self.client.check(&address, Some(&password)), answers)
+        let address = BOB.parse().unwrap();
+        let password = Secret::new(password.to_owned());
+        self.exchange(self.client.check(&address, Some(&password)), answers)
             .await
     }
 
-    /// The check for an app password.
+    /// Looks Bob up without a password, as a login with an app password does.
     pub(crate) async fn find(&self, answers: &[Vec<u8>]) -> LdapResult<LdapAnswer> {
-        self.during(self.client.check(&BOB.parse().unwrap(), None), answers)
+        self.exchange(self.client.check(&BOB.parse().unwrap(), None), answers)
             .await
             .0
     }
 
     pub(crate) async fn users(&self, answers: &[Vec<u8>]) -> LdapResult<Vec<Vec<String>>> {
-        let users = self.during(self.client.users(), answers).await.0?;
+        let users = self.exchange(self.client.users(), answers).await.0?;
         Ok(users.into_iter().map(|user| user.addresses).collect())
     }
 
-    async fn during<T>(&self, client: impl Future<Output = T>, answers: &[Vec<u8>]) -> (T, String) {
+    /// Runs the client against the answers. Returns its result, and all that it has sent.
+    async fn exchange<T>(
+        &self,
+        client: impl Future<Output = T>,
+        answers: &[Vec<u8>],
+    ) -> (T, String) {
         let mut received = Vec::new();
-        let both = async { tokio::join!(client, self.serve(answers, &mut received)) };
-        let ended = tokio::time::timeout(HANG_TIMEOUT, both).await;
-        // The server fails if the client hangs up early, which it may.
-        let (result, _) = ended.expect("the client returns, and closes its connection");
+        let dialogue = async { tokio::join!(client, self.serve(answers, &mut received)) };
+
+        // The server's result is ignored: it fails if the client hangs up early, which is allowed.
+        let (result, _) = tokio::time::timeout(HANG_TIMEOUT, dialogue)
+            .await
+            .expect("the client returns, and closes its connection");
         (result, String::from_utf8_lossy(&received).into_owned())
     }
 
@@ -115,6 +125,7 @@ impl ScriptedServer {
             read_request(&mut stream, received).await?;
             stream.write_all(answer).await?;
         }
+
         match self.ending {
             Ending::Close => stream.shutdown().await?,
             Ending::Silence(time) => {
