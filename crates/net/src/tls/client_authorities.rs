@@ -1,4 +1,4 @@
-//! Loads the authorities whose client certificates a listener accepts, with their revocation lists.
+//! Loads the CAs whose client certificates a listener accepts, with their revocation lists (CRLs).
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,48 +15,65 @@ use super::pem::{CHAIN, LIST, parse_chain};
 use super::revocation_list::RevocationList;
 use super::summary::{CertificateSummary, common_name};
 
-/// Verifies the certificates of clients. An authority and a list still count after their end:
-/// refusing all clients because of a late list would be an outage.
+/// Verifies the certificates of clients. An expired CA and an overdue CRL still apply: refusing all
+/// clients because of a late CRL would be an outage.
 #[derive(Debug)]
 pub struct ClientAuthorities {
-    /// The authorities, at least one.
+    /// The CAs, at least one.
     pub authorities: Vec<CertificateSummary>,
-    /// The revocation lists. If there is any, the issuer of each client needs one.
+    /// The CRLs. Unless this is empty, a client is refused if its issuer has no CRL.
     pub lists: Vec<RevocationList>,
-    /// The names of the authorities whose clients are refused for lack of a list.
+    /// The names of the CAs whose clients are refused for lack of a CRL.
     pub without_list: Vec<String>,
     pub(super) verifier: Arc<dyn ClientCertVerifier>,
     certificates: Vec<CertificateDer<'static>>,
 }
 
+/// The CRLs of a file, with its path for errors.
+struct ListFile<'a> {
+    path: &'a Path,
+    lists: Vec<RevocationList>,
+}
+
 impl ClientAuthorities {
-    /// Reads the file of the authorities, and that of their lists. Blocks while it does.
+    /// Reads the CA file and the CRL file, with blocking I/O.
     pub fn read(file: &Path, list_file: Option<&Path>) -> Result<Self, TlsError> {
         let certificates = read_authorities(file)?;
         Self::new(file, certificates, list_file.map(read_lists).transpose()?)
     }
 
-    /// Reads only one of the two files again, and keeps the content of the other. None if neither
-    /// is usable that way. Blocks while it reads.
+    /// Reloads only the CA file, or else only the CRL file, and keeps the content of the other.
+    /// Returns `None` if neither combination is usable. Uses blocking I/O.
     pub fn read_either(&self, file: &Path, list_file: &Path) -> Option<Self> {
-        let with = |certificates, lists| Self::new(file, certificates, Some(lists)).ok();
-        read_authorities(file)
-            .ok()
-            .and_then(|new| with(new, (list_file, self.lists.clone())))
-            .or_else(|| with(self.certificates.clone(), read_lists(list_file).ok()?))
+        let with_new_authorities = || {
+            let certificates = read_authorities(file).ok()?;
+            let old_lists = ListFile {
+                path: list_file,
+                lists: self.lists.clone(),
+            };
+            Self::new(file, certificates, Some(old_lists)).ok()
+        };
+        let with_new_lists = || {
+            let new_lists = read_lists(list_file).ok()?;
+            Self::new(file, self.certificates.clone(), Some(new_lists)).ok()
+        };
+
+        with_new_authorities()
+            .or_else(with_new_lists)
             .filter(|new| self.outdated_in(new).is_none())
     }
 
     fn new(
         file: &Path,
         certificates: Vec<CertificateDer<'static>>,
-        list_file: Option<(&Path, Vec<RevocationList>)>,
+        list_file: Option<ListFile<'_>>,
     ) -> Result<Self, TlsError> {
-        let (mut roots, mut authorities) = (RootCertStore::empty(), Vec::new());
+        let damaged = || unsuitable(file, "a certificate is damaged");
+        let mut roots = RootCertStore::empty();
+        let mut authorities = Vec::new();
         for certificate in &certificates {
-            let added = roots.add(certificate.clone()).ok();
-            let summary = added.and_then(|()| CertificateSummary::of(certificate));
-            let summary = summary.ok_or_else(|| unsuitable(file, "a certificate is damaged"))?;
+            roots.add(certificate.clone()).map_err(|_| damaged())?;
+            let summary = CertificateSummary::of(certificate).ok_or_else(damaged)?;
             // webpki would let any certificate in this file issue others.
             if !summary.is_authority {
                 let name = summary.name;
@@ -65,12 +82,17 @@ impl ClientAuthorities {
             }
             authorities.push(summary);
         }
-        let (mut lists, mut without_list) = (Vec::new(), Vec::new());
-        if let Some((file, content)) = list_file {
-            lists = content;
-            without_list =
-                match_lists(&certificates, &mut lists).map_err(|text| unsuitable(file, text))?;
+
+        let mut lists = Vec::new();
+        let mut without_list = Vec::new();
+        if let Some(list_file) = list_file {
+            let unusable = |text: String| unsuitable(list_file.path, text);
+            lists = list_file.lists;
+            assign_signers(&certificates, &mut lists).map_err(unusable)?;
+            check_one_list_per_key(&lists).map_err(unusable)?;
+            without_list = names_without_list(&certificates, &lists);
         }
+
         let verifier = ClientVerifier::new(roots, &lists)
             .map_err(|error| unsuitable(file, error.to_string()))?;
         Ok(Self {
@@ -82,12 +104,12 @@ impl ClientAuthorities {
         })
     }
 
-    /// The name of an authority of which `new` has an older list. That may lack revocations.
+    /// The name of a CA whose CRL in `new` is older than the current one, and may lack revocations.
     pub fn outdated_in(&self, new: &Self) -> Option<&str> {
-        let is_newer = |own: &&RevocationList| {
+        let is_newer = |current: &&RevocationList| {
             new.lists
                 .iter()
-                .any(|list| list.is_version_of(own) && list.this_update < own.this_update)
+                .any(|list| list.is_version_of(current) && list.this_update < current.this_update)
         };
         self.lists
             .iter()
@@ -100,56 +122,74 @@ fn read_authorities(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsErro
     parse_chain((file, &read(CHAIN, file)?))
 }
 
-fn read_lists(file: &Path) -> Result<(&Path, Vec<RevocationList>), TlsError> {
-    Ok((file, RevocationList::parse_all(file, &read(LIST, file)?)?))
+fn read_lists(path: &Path) -> Result<ListFile<'_>, TlsError> {
+    let lists = RevocationList::parse_all(path, &read(LIST, path)?)?;
+    Ok(ListFile { path, lists })
 }
 
-/// Returns the names of the authorities that have no list, except for the issuers of other
-/// authorities. Fails for a list with a wrong signature, which would lock out all its clients,
-/// and for two lists that may be of one key, since the older one would admit revoked clients.
-fn match_lists(
+/// Records in each CRL which CA key has signed it. Fails for a CRL that names one of the CAs but
+/// has a wrong signature, since it would lock out all clients of that CA.
+fn assign_signers(
     authorities: &[CertificateDer<'_>],
     lists: &mut [RevocationList],
-) -> Result<Vec<String>, String> {
-    let all = || {
-        authorities
-            .iter()
-            .filter_map(|der| Some((der, Outline::of(der)?)))
-    };
-    for list in &mut *lists {
-        let named = || all().filter(|(_, one)| one.subject == list.issuer);
-        let signer = named().find(|(der, _)| list.is_signed_by(der));
-        if signer.is_none() && named().next().is_some() {
+) -> Result<(), String> {
+    for list in lists {
+        let candidates: Vec<_> = with_outlines(authorities)
+            .filter(|(_, authority)| authority.subject == list.issuer)
+            .map(|(der, _)| der)
+            .collect();
+        let signer = candidates.iter().find(|der| list.is_signed_by(der));
+        if signer.is_none() && !candidates.is_empty() {
             let name = &list.name;
             return Err(format!(
                 "the list of {name} is not signed by the key of that authority in client_ca, or \
                  not with SHA-256 or better"
             ));
         }
-        list.signer = signer
-            .and_then(|(der, _)| public_key(der))
-            .map(<[u8]>::to_vec);
+
+        list.signer = signer.and_then(|der| public_key(der)).map(<[u8]>::to_vec);
     }
+    Ok(())
+}
+
+/// Fails if two CRLs may come from the same key: the older CRL would admit revoked clients.
+fn check_one_list_per_key(lists: &[RevocationList]) -> Result<(), String> {
     for (index, list) in lists.iter().enumerate() {
-        if lists
-            .iter()
-            .take(index)
-            .any(|other| other.is_version_of(list))
-        {
+        let mut earlier_lists = lists.iter().take(index);
+        if earlier_lists.any(|earlier| earlier.is_version_of(list)) {
             return Err(format!(
                 "it has two lists of {}; keep only the newest",
                 list.name
             ));
         }
     }
-    let mut without_list = Vec::new();
-    for (der, Outline { subject, .. }) in all() {
+    Ok(())
+}
+
+/// The names of the CAs that have no CRL, except for the issuers of other CAs in the file.
+fn names_without_list(authorities: &[CertificateDer<'_>], lists: &[RevocationList]) -> Vec<String> {
+    let mut names = Vec::new();
+    for (der, Outline { subject, .. }) in with_outlines(authorities) {
         let has_list = lists
             .iter()
             .any(|list| list.issuer == subject && list.signer.as_deref() == public_key(der));
-        if !has_list && !all().any(|(_, one)| one.issuer == subject && !one.is_self_signed()) {
-            without_list.push(common_name(subject));
+        if has_list {
+            continue;
+        }
+
+        let has_intermediate = with_outlines(authorities)
+            .any(|(_, other)| other.issuer == subject && !other.is_self_signed());
+        if !has_intermediate {
+            names.push(common_name(subject));
         }
     }
-    Ok(without_list)
+    names
+}
+
+fn with_outlines<'a>(
+    certificates: &'a [CertificateDer<'a>],
+) -> impl Iterator<Item = (&'a [u8], Outline<'a>)> {
+    certificates
+        .iter()
+        .filter_map(|der| Some((der.as_ref(), Outline::of(der)?)))
 }

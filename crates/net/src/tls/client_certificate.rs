@@ -26,7 +26,7 @@ pub struct ClientCertificate {
 }
 
 impl ClientCertificate {
-    /// Reads a certificate and its key. Blocks while it does.
+    /// Reads a certificate and its key, with blocking I/O.
     pub fn read(files: &CertificateFiles) -> Result<Self, TlsError> {
         let file = files.chain.clone();
         let key = Arc::new(read_files(files).map_err(|error| match &error {
@@ -38,12 +38,16 @@ impl ClientCertificate {
             }
             _ => error,
         })?);
-        let summary = key.cert.first().and_then(|own| CertificateSummary::of(own));
-        let summary = summary.ok_or_else(|| unsuitable(&file, "the certificate is damaged"))?;
+
+        let summary = key
+            .cert
+            .first()
+            .and_then(|leaf| CertificateSummary::of(leaf))
+            .ok_or_else(|| unsuitable(&file, "the certificate is damaged"))?;
         Ok(Self { summary, file, key })
     }
 
-    /// Why it cannot be used at a time in microseconds since 1970; none if it can.
+    /// Why the certificate is invalid at a time in microseconds since 1970; `None` if it is valid.
     pub(crate) fn validity_problem(&self, wall_micros: u64) -> Option<String> {
         let problem = match wall_micros / 1_000_000 {
             now if now > self.summary.not_after => "has expired; replace it and reload",
@@ -59,18 +63,18 @@ impl ClientCertificate {
     /// The error for a server that has ended TLS after it got this certificate.
     pub(crate) fn refused(&self, cause: Option<&io::Error>) -> io::Error {
         let name = &self.summary.name;
-        let how = match cause.and_then(|cause| cause.get_ref()?.downcast_ref()) {
+        let symptom = match cause.and_then(|cause| cause.get_ref()?.downcast_ref()) {
             Some(Error::AlertReceived(alert)) => format!("TLS alert {alert:?}"),
             _ => "it closed the connection".to_owned(),
         };
         about_own_certificate(format!(
-            "the server did not accept the client certificate {name} ({how})"
+            "the server did not accept the client certificate {name} ({symptom})"
         ))
     }
 }
 
-/// Offers a certificate in one handshake, and records whether the server has asked for it; rustls
-/// does not tell. rustls sends it only after it has verified the server.
+/// Offers a certificate in one handshake, and records whether the server has requested it, which
+/// rustls does not report. rustls sends the certificate only after it has verified the server.
 #[derive(Debug)]
 pub(super) struct CertificateOffer {
     pub(super) certificate: Arc<ClientCertificate>,

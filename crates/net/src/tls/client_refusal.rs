@@ -20,12 +20,12 @@ pub(crate) fn client_refusal(error: &io::Error) -> Option<(Reason, &'static str)
             Reason::NoRevocationList,
             "no valid revocation list covers the client certificate; add one to client_crl",
         ),
-        Error::InvalidCertificate(flaw) => of_flaw(flaw),
+        Error::InvalidCertificate(flaw) => explain_flaw(flaw),
         _ => return None,
     })
 }
 
-fn of_flaw(flaw: &Flaw) -> (Reason, &'static str) {
+fn explain_flaw(flaw: &Flaw) -> (Reason, &'static str) {
     match (flaw, webpki_error(flaw)) {
         (Flaw::UnknownIssuer | Flaw::BadSignature, _) => (
             Reason::UnknownAuthority,
@@ -56,7 +56,7 @@ fn of_flaw(flaw: &Flaw) -> (Reason, &'static str) {
     }
 }
 
-/// The error of webpki for which rustls has no case.
+/// The underlying webpki error, if rustls has no variant of its own for it.
 pub(super) fn webpki_error(flaw: &Flaw) -> Option<&webpki::Error> {
     match flaw {
         Flaw::Other(OtherError(error)) => error.downcast_ref(),

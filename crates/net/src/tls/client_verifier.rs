@@ -1,7 +1,7 @@
-//! Verifies client certificates, also while an authority has two keys under one name.
+//! Verifies client certificates, also during a key rollover, when a CA has two keys under one name.
 //!
-//! webpki consults only the first revocation list with the name of the issuer, and refuses the
-//! client if another key has signed that. So each further list of a name has a verifier of its own.
+//! webpki consults only the first CRL with the name of the issuer, and refuses the client if
+//! another key has signed that CRL. So each additional CRL of a name has a verifier of its own.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,61 +20,69 @@ use super::revocation_list::RevocationList;
 
 #[derive(Debug)]
 pub(super) struct ClientVerifier {
-    first: Arc<dyn ClientCertVerifier>,
-    further: Vec<Arc<dyn ClientCertVerifier>>,
+    /// Uses the first CRL of each issuer name.
+    primary: Arc<dyn ClientCertVerifier>,
+    /// One verifier for each of the other CRLs.
+    fallbacks: Vec<Arc<dyn ClientCertVerifier>>,
 }
 
 impl ClientVerifier {
-    /// No key must have signed two of the lists: the older one would admit revoked clients.
+    /// `lists` must have at most one CRL per key: an older CRL would admit revoked clients.
     pub(super) fn new(
         roots: RootCertStore,
         lists: &[RevocationList],
     ) -> Result<Self, VerifierBuilderError> {
-        let (roots, mut names) = (Arc::new(roots), HashSet::new());
-        let with = |lists: &[RevocationList]| {
+        let roots = Arc::new(roots);
+        let verifier_with = |lists: &[RevocationList]| {
             WebPkiClientVerifier::builder_with_provider(roots.clone(), server_provider())
                 .with_crls(lists.iter().map(|list| list.der.clone()))
-                // A root is often kept offline, and publishes no list.
+                // A root CA is often kept offline, and publishes no CRL.
                 .only_check_end_entity_revocation()
                 .build()
         };
-        let further = lists.iter().filter(|list| !names.insert(&list.issuer));
-        Ok(Self {
-            first: with(lists)?,
-            further: further
-                .map(std::slice::from_ref)
-                .map(with)
-                .collect::<Result<_, _>>()?,
-        })
+
+        let primary = verifier_with(lists)?;
+        let mut fallbacks = Vec::new();
+        let mut seen_issuers = HashSet::new();
+        for list in lists {
+            if !seen_issuers.insert(&list.issuer) {
+                fallbacks.push(verifier_with(std::slice::from_ref(list))?);
+            }
+        }
+        Ok(Self { primary, fallbacks })
     }
 }
 
 impl ClientCertVerifier for ClientVerifier {
     fn verify_client_cert(
         &self,
-        own: &CertificateDer<'_>,
-        others: &[CertificateDer<'_>],
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let first = self.first.verify_client_cert(own, others, now);
         let is_final = |result: &Result<_, _>| {
             matches!(
                 result,
                 Ok(_) | Err(Error::InvalidCertificate(CertificateError::Revoked))
             )
         };
-        if is_final(&first) {
-            return first;
+
+        let result = self
+            .primary
+            .verify_client_cert(end_entity, intermediates, now);
+        if is_final(&result) {
+            return result;
         }
-        let mut further = self
-            .further
+
+        self.fallbacks
             .iter()
-            .map(|one| one.verify_client_cert(own, others, now));
-        further.find(is_final).unwrap_or(first)
+            .map(|verifier| verifier.verify_client_cert(end_entity, intermediates, now))
+            .find(is_final)
+            .unwrap_or(result)
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.first.root_hint_subjects()
+        self.primary.root_hint_subjects()
     }
 
     fn verify_tls12_signature(
@@ -83,7 +91,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.first
+        self.primary
             .verify_tls12_signature(message, certificate, signature)
     }
 
@@ -93,11 +101,11 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.first
+        self.primary
             .verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.first.supported_verify_schemes()
+        self.primary.supported_verify_schemes()
     }
 }

@@ -32,34 +32,40 @@ pub struct CertificateSummary {
     pub serial: String,
     /// The SHA-256 hash in hexadecimal.
     pub fingerprint: String,
-    /// The start of its validity, in seconds since 1970.
+    /// The start of the validity period, in seconds since 1970.
     pub not_before: u64,
-    /// The end of its validity, in seconds since 1970.
+    /// The end of the validity period, in seconds since 1970.
     pub not_after: u64,
-    /// Whether it may issue certificates (RFC 5280 4.2.1.9), or is a root of version 1.
+    /// Whether the certificate is a CA (RFC 5280 4.2.1.9), or a root of version 1.
     pub is_authority: bool,
-    /// Whether it has the usage `clientAuth`, or no limit on its usage (RFC 5280 4.2.1.12).
+    /// Whether the extended key usage is absent or includes `clientAuth` (RFC 5280 4.2.1.12).
     pub is_for_clients: bool,
 }
 
 impl CertificateSummary {
     /// Reads a certificate in DER form; none if it is damaged.
     pub fn of(certificate: &[u8]) -> Option<Self> {
-        let (outline, serial) = (Outline::of(certificate)?, serial(certificate)?);
+        let outline = Outline::of(certificate)?;
+        let serial = serial(certificate)?;
         let unsigned = serial.strip_prefix(&[0]).filter(|rest| !rest.is_empty());
-        let has = |id, tag, value: &[u8]| {
+
+        // Returns `None` if the certificate lacks the extension.
+        let extension_has = |id, tag, value: &[u8]| {
             let mut fields = Element::all(extension(certificate, id)?);
             Some(fields.any(|field| field.inside(tag) == Some(value)))
         };
-        let is_old_root = outline.is_self_signed() && !has_extensions(certificate);
+        let is_version_1_root = outline.is_self_signed() && !has_extensions(certificate);
+
         Some(Self {
             name: common_name(outline.subject),
             serial: hex(unsigned.unwrap_or(serial)),
             fingerprint: fingerprint(certificate),
             not_before: outline.not_before,
             not_after: outline.not_after,
-            is_authority: has(BASIC_CONSTRAINTS, BOOLEAN, &[0xff]).unwrap_or(is_old_root),
-            is_for_clients: has(EXTENDED_KEY_USAGE, OBJECT_IDENTIFIER, CLIENT_AUTH).unwrap_or(true),
+            is_authority: extension_has(BASIC_CONSTRAINTS, BOOLEAN, &[0xff])
+                .unwrap_or(is_version_1_root),
+            is_for_clients: extension_has(EXTENDED_KEY_USAGE, OBJECT_IDENTIFIER, CLIENT_AUTH)
+                .unwrap_or(true),
         })
     }
 }
@@ -74,10 +80,16 @@ pub(super) fn common_name(name: &[u8]) -> String {
     let Some((value, _)) = values.last() else {
         return "(no common name)".to_owned();
     };
-    let is_wide = value.tag == BMP_STRING;
-    let (text, ..) = if is_wide { UTF_16BE } else { UTF_8 }.decode(value.content);
-    let printable = text.chars().filter(|character| !character.is_control());
-    printable.take(MAX_NAME_LENGTH).collect()
+
+    let encoding = match value.tag {
+        BMP_STRING => UTF_16BE,
+        _ => UTF_8,
+    };
+    let (text, ..) = encoding.decode(value.content);
+    text.chars()
+        .filter(|character| !character.is_control())
+        .take(MAX_NAME_LENGTH)
+        .collect()
 }
 
 pub(super) fn fingerprint(der: &[u8]) -> String {
