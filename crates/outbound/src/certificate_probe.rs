@@ -24,7 +24,7 @@ impl CertificateProbe {
     /// Maximum time for each step: an administrator waits for the result.
     pub const TIMEOUT: Duration = Duration::from_secs(10);
 
-    /// The probe for a host; none if it gets no client certificate.
+    /// The probe for a host; `None` if no client certificate is configured for the host.
     pub(crate) fn of(host: &Host, options: &OutboundOptions) -> Option<Self> {
         host.client_certificate().map(|_| Self {
             host: host.clone(),
@@ -52,8 +52,8 @@ impl CertificateProbe {
     /// Whether the server has asked for the certificate, or why the session has failed.
     pub fn result(session: &Session, end: ConnectionEnd) -> Result<bool, String> {
         match (end, session.failure(), session.tls()) {
-            (ConnectionEnd::NotConnected(_, why) | ConnectionEnd::TlsFailed(_, why), ..) => {
-                Err(why)
+            (ConnectionEnd::NotConnected(_, reason) | ConnectionEnd::TlsFailed(_, reason), ..) => {
+                Err(reason)
             }
             (_, Some(failure), _) => Err(failure.reply.to_string()),
             (ConnectionEnd::Closed(CloseReason::Quit, _), _, Some(tls)) => {

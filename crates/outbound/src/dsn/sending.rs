@@ -61,6 +61,7 @@ impl Outbound {
         if is_delayed && (is_automatic(&header) || has_unverified_sender(entry)) {
             return Ok(true);
         }
+
         let message = match kind {
             DsnKind::Failed => self.returned_message(entry).await,
             _ => None,
@@ -68,11 +69,6 @@ impl Outbound {
         self.refresh_due_time(entry).await?;
         let id = dsn_id(entry, kind, recipients);
         let domain = self.dsn_domain(entry).await?;
-        // Without an attempt of its own, an entry has the reply that its servers gave last.
-        let earlier = entry.history.iter().rev().map(|attempt| &attempt.server);
-        let mut servers = std::iter::once(&outcome.attempt.server).chain(earlier);
-        let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
-        let server = servers.find(|server| !has_reply || !server.is_empty());
         let dsn = Dsn {
             kind,
             id,
@@ -82,7 +78,7 @@ impl Outbound {
             accepted_at: begun_at(entry),
             options: &entry.options,
             recipients,
-            server: server.map_or("", String::as_str),
+            server: reported_server(entry, recipients, outcome),
             is_smarthost: recipients
                 .iter()
                 .any(|(to, _)| !self.options.is_direct(to.domain())),
@@ -92,13 +88,16 @@ impl Outbound {
                 None => ReturnedContent::Header(&header),
             },
         };
+
         let (body, delivery) = dsn_for_accounts(&dsn, &to.accounts, self.clock.wall());
-        let signed = self.signed_delivery(&to.remote, &body, entry.needs.tls, domain.as_ref());
-        let remote = signed.await;
+        let remote = self
+            .signed_delivery(&to.remote, &body, entry.needs.tls, domain.as_ref())
+            .await;
         let delivery = Delivery {
             remote: remote.clone(),
             ..delivery
         };
+
         let store = || {
             store_generated_message(
                 &*self.store,
@@ -116,6 +115,7 @@ impl Outbound {
             Err((ErrorKind::Missing, _)) => return Ok(false),
             Err((_, error)) => return Err(error),
         }
+
         if let Some(remote) = remote {
             self.accepted(id, delivery.received_at, &remote);
         }
@@ -271,6 +271,21 @@ impl Outbound {
     async fn open_message(&self, message: MessageId) -> StoreResult<Box<dyn BodyReader>> {
         self.queue()?.open_queued(message).await
     }
+}
+
+/// The remote server that a DSN names; empty if there is none. An entry that has failed without a
+/// connection of its own has the last reply of its servers, so earlier attempts are searched, too.
+fn reported_server<'a>(
+    entry: &'a QueueEntry,
+    recipients: &[(Address, RemoteReply)],
+    outcome: &'a AttemptOutcome,
+) -> &'a str {
+    let has_reply = recipients.iter().any(|(_, reply)| reply.code().is_some());
+    let earlier_servers = entry.history.iter().rev().map(|attempt| &attempt.server);
+    std::iter::once(&outcome.attempt.server)
+        .chain(earlier_servers)
+        .find(|server| !has_reply || !server.is_empty())
+        .map_or("", String::as_str)
 }
 
 /// Whether an entry is a forward whose sender may be forged.
