@@ -7,7 +7,8 @@ use crate::exit::{Failure, Outcome};
 /// Returns memory to the system when connections end. The allocator of the C library keeps the
 /// memory of thousands of connections, since something small always lives above it: see ADR 22.
 ///
-/// Its entry points are compiled in the crate that declares it, which has to be an optimized one.
+/// An allocator's entry points are compiled in the crate that declares it, so that crate has to be
+/// optimized.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -39,8 +40,7 @@ pub fn lower_priority(by: i32) {
 }
 
 fn build_runtime(builder: &mut Builder) -> Outcome<Runtime> {
-    let runtime = builder.enable_all().build();
-    runtime.map_err(|error| {
+    builder.enable_all().build().map_err(|error| {
         Failure::software(anyhow::Error::new(error).context("failed to start the runtime"))
     })
 }

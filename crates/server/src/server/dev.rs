@@ -263,23 +263,9 @@ pub(crate) fn first_steps(ports: Ports) -> FirstSteps {
     }
 }
 
-/// Prints the ports and accounts, with commands that can be pasted.
-pub(crate) fn print_introduction(
-    ports: Ports,
-    folder: &Folder,
-    settings: &Settings,
-    store: &dyn StoreControl,
-) {
-    let [mx, submission, submissions, pop3, pop3s, admin, pages] = [
-        ports.mx(),
-        ports.submission(),
-        ports.submissions(),
-        ports.pop3(),
-        ports.pop3s(),
-        ports.admin(),
-        ports.pages(),
-    ];
-    let kept = match (settings.store.kind, folder) {
+/// Where mail is stored, as the end of the sentence "Mail is ...".
+fn storage_place(settings: &Settings, folder: &Folder) -> String {
+    match (settings.store.kind, folder) {
         (StoreKind::Memory, _) => "stored in memory only".to_owned(),
         (StoreKind::Cassandra, _) => format!(
             "stored in the keyspace {} of Cassandra at {}",
@@ -287,20 +273,27 @@ pub(crate) fn print_introduction(
             settings.cassandra.contact_points.join(", ")
         ),
         (StoreKind::Embedded, Folder::Kept(path)) => format!("stored in {}", path.display()),
-        (StoreKind::Embedded, Folder::Temporary(folder)) => {
-            format!(
-                "stored in {} until the server stops",
-                folder.path().display()
-            )
-        }
-    };
+        (StoreKind::Embedded, Folder::Temporary(folder)) => format!(
+            "stored in {} until the server stops",
+            folder.path().display()
+        ),
+    }
+}
+
+/// Prints the ports and accounts, with commands that can be pasted.
+pub(crate) fn print_introduction(
+    ports: Ports,
+    folder: &Folder,
+    settings: &Settings,
+    store: &dyn StoreControl,
+) {
     let FirstSteps {
         send_command,
         recipient,
         user_page,
     } = first_steps(ports);
     print::data(format!(
-        "cassmail is ready for development, on loopback addresses only. Mail is {kept}.\n\
+        "cassmail is ready for development, on loopback addresses only. Mail is {place}.\n\
          \n\
          accounts     {people} @{DOMAIN}, password {PASSWORD}\n\
          MX           {mx}   (STARTTLS)\n\
@@ -323,12 +316,21 @@ pub(crate) fn print_introduction(
          Commands find this server by its data folder:\n\
          \n  \
          cassmail --data '{data}' account list\n",
+        place = storage_place(settings, folder),
+        mx = ports.mx(),
+        submission = ports.submission(),
+        submissions = ports.submissions(),
+        pop3 = ports.pop3(),
+        pop3s = ports.pop3s(),
+        pages = ports.pages(),
+        admin = ports.admin(),
         data = folder.path().display().to_string().replace('\'', r"'\''"),
         people = LOCAL_PARTS.join(" "),
     ));
+
     if store
         .cluster()
-        .is_some_and(|it| it.periodic_commit_logs > 0)
+        .is_some_and(|cluster| cluster.periodic_commit_logs > 0)
     {
         print::data(
             "Cassandra has a periodic commit log, so a 250 means less here: a power cut loses the \

@@ -7,7 +7,7 @@ use cassmail_admin::ClientSettings;
 use cassmail_config::{Listener, Role, Settings};
 use cassmail_net::{Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse};
 use cassmail_service::Services;
-use cassmail_telemetry::{Protocol, chain, event};
+use cassmail_telemetry::{Metrics, Protocol, chain, event};
 
 use super::acceptors::{MetricsObserver, Pop3Acceptor, SmtpAcceptor};
 use super::reload::{Reloadable, RunningListener};
@@ -31,6 +31,7 @@ pub(crate) fn listen(
     } else {
         TlsAvailability::No
     };
+
     for listener in &settings.listeners {
         let smtp = wiring::smtp_options(settings, listener, &hostname, tls_availability);
         let protocol = if smtp.is_some() {
@@ -48,30 +49,9 @@ pub(crate) fn listen(
             );
             continue;
         };
-        let of_listener = |socket: &mut Inherited| socket.name == listener.name;
-        let sockets: Vec<_> = inherited
-            .extract_if(.., of_listener)
-            .map(|s| s.listener)
-            .collect();
-        let (addresses, socket) = if sockets.is_empty() {
-            (listener.addresses.as_slice(), wiring::socket(listener))
-        } else {
-            (&[][..], None)
-        };
-        let spec = ListenerSpec {
-            socket,
-            inherited: sockets,
-            proxies: wiring::proxies(listener)?,
-            tls,
-            max_connections: listener.max_connections as usize,
-            max_connections_per_minute: listener.max_connections_per_minute,
-            observer: Arc::new(MetricsObserver {
-                protocol,
-                metrics: Arc::clone(&reloadable.metrics),
-            }),
-            ..ListenerSpec::new(&listener.name, addresses)
-        };
-        let (opened, running_listener) = match smtp {
+
+        let spec = listener_spec(listener, protocol, tls, &mut inherited, &reloadable.metrics)?;
+        let (result, running_listener) = match smtp {
             Some(options) => {
                 let acceptor = Arc::new(SmtpAcceptor {
                     smtp: Arc::clone(&services.smtp),
@@ -83,13 +63,10 @@ pub(crate) fn listen(
                 )
             }
             None => {
+                let options = wiring::pop3_options(settings, listener, tls_availability);
                 let acceptor = Arc::new(Pop3Acceptor {
                     pop3: Arc::clone(&services.pop3),
-                    options: ArcSwap::from_pointee(wiring::pop3_options(
-                        settings,
-                        listener,
-                        tls_availability,
-                    )),
+                    options: ArcSwap::from_pointee(options),
                 });
                 (
                     server.listen(spec, &acceptor),
@@ -97,12 +74,47 @@ pub(crate) fn listen(
                 )
             }
         };
-        opened.map_err(|error| listen_failure(&error))?;
+        result.map_err(|error| listen_failure(&error))?;
+
         reloadable
             .listeners
             .push((listener.name.clone(), running_listener));
     }
     Ok(())
+}
+
+/// The sockets and limits of a listener. Takes the listener's sockets out of `inherited`; if there
+/// are any, they replace the configured addresses.
+fn listener_spec(
+    listener: &Listener,
+    protocol: Protocol,
+    tls: TlsUse,
+    inherited: &mut Vec<Inherited>,
+    metrics: &Arc<Metrics>,
+) -> Outcome<ListenerSpec> {
+    let sockets: Vec<_> = inherited
+        .extract_if(.., |socket| socket.name == listener.name)
+        .map(|socket| socket.listener)
+        .collect();
+    let (addresses, socket) = if sockets.is_empty() {
+        (listener.addresses.as_slice(), wiring::socket(listener))
+    } else {
+        (&[][..], None)
+    };
+
+    Ok(ListenerSpec {
+        socket,
+        inherited: sockets,
+        proxies: wiring::proxies(listener)?,
+        tls,
+        max_connections: listener.max_connections as usize,
+        max_connections_per_minute: listener.max_connections_per_minute,
+        observer: Arc::new(MetricsObserver {
+            protocol,
+            metrics: Arc::clone(metrics),
+        }),
+        ..ListenerSpec::new(&listener.name, addresses)
+    })
 }
 
 /// The settings for mail programs, from the listeners that are open and have TLS.

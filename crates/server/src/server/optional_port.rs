@@ -1,5 +1,5 @@
-//! Opens a port for HTTP. Mail does not depend on it: if another program has it, the server starts,
-//! says so, and takes the port when it is free.
+//! Opens an HTTP port on which mail does not depend. If the port is in use, the server starts
+//! anyway, reports the problem, and retries until the port is free.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::exit::Outcome;
 /// The time between two attempts to open a port.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A port that a setting names.
+/// A configured HTTP port.
 #[derive(Clone, Copy)]
 pub(super) struct OptionalPort {
     /// The name of its listener in the log.
@@ -27,8 +27,8 @@ pub(super) struct OptionalPort {
 }
 
 impl OptionalPort {
-    /// Opens the port if it can, and returns the task that serves it. Fails only in development
-    /// mode, which prints the addresses of its pages.
+    /// Returns the task that serves the port, and that first retries if the port cannot be opened
+    /// now. Development mode fails instead, since it prints the addresses of its pages.
     pub(super) fn serve<F: Future<Output = ()> + Send + 'static>(
         self,
         context: &AppContext<'_>,
@@ -41,6 +41,7 @@ impl OptionalPort {
             Err(failure) if context.first_steps.is_some() => return Err(failure),
             Err(failure) => failure.reason(),
         };
+
         tracing::error!(
             event = event::SERVICE_ADVICE,
             "mail is served, but not {}: {failure}",
@@ -49,6 +50,7 @@ impl OptionalPort {
         let part = format!("Port {} of {}", self.address, self.setting);
         let metrics = Arc::clone(context.metrics);
         metrics.failing_parts.set(&part, Some(failure));
+
         Ok(Box::pin(async move {
             while tokio::time::timeout(RETRY_INTERVAL, stopped.changed())
                 .await

@@ -3,15 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_acme::Acme;
 use cassmail_admin::{FirstSteps, ReloadResult};
 use cassmail_config::{Loaded, LogFormat, Settings, StoreKind};
 use cassmail_net::{
     Certificates, Inherited, ProcessClock, Server, ServerOptions, Shutdown, ShutdownStage,
-    WebClient,
+    TlsClient, WebClient,
 };
+use cassmail_service::Services;
 use cassmail_store::{Health, Store};
 use cassmail_telemetry::{Metrics, chain, event, logs, panics};
 use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
 
 use super::admin_ports::AdminPorts;
 use super::app_context::AppContext;
@@ -47,8 +50,11 @@ const STORE_CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 pub fn serve(target: &Target, how: ServeArgs) -> Outcome {
     // Before anything else, so that no signal is missed.
     let signals = Signals::listen()?;
-    let (runtime, admin_runtime) = (runtime()?, admin_runtime()?);
+    let runtime = runtime()?;
+    let admin_runtime = admin_runtime()?;
+
     let served = runtime.block_on(open_and_serve(target, how, signals, admin_runtime.handle()));
+
     // Blocking tasks, such as opening a store, could continue for hours after a signal. Do not wait
     // for them: they end with the process.
     admin_runtime.shutdown_background();
@@ -71,21 +77,14 @@ async fn open_and_serve(
         dev::override_settings(&mut loaded.settings, *ports, folder, &how);
     }
     if let Some(kind) = &how.store {
-        loaded.settings.store.kind = match kind.as_str() {
-            "embedded" => StoreKind::Embedded,
-            "memory" => StoreKind::Memory,
-            "cassandra" => StoreKind::Cassandra,
-            _ => {
-                let text = format!("--store {kind}: expected embedded, cassandra or memory");
-                return Err(Failure::usage(text));
-            }
-        };
+        loaded.settings.store.kind = parse_store_kind(kind)?;
     }
     let mut overrides = target.overrides();
     if let Some(level) = how.log {
         loaded.settings.log.level = level;
         overrides.push(Override::Log);
     }
+
     let advice = settings::check(&loaded, &overrides)?;
     if let Mode::Development { ports, .. } = &mode {
         dev::open_user_page(&mut loaded.settings, *ports);
@@ -112,6 +111,7 @@ async fn open_and_serve(
         return Ok(());
     };
     let opened = opened?;
+
     let reloadable = Reloadable {
         listeners: Vec::new(),
         certificates,
@@ -123,6 +123,7 @@ async fn open_and_serve(
     let configured = loaded.clone();
     let reloader = |reloadable| Reloader::new(target.clone(), overrides, configured, reloadable);
     pickup::leave_foreign_folder(&mut loaded, target.config.as_deref());
+
     let served = serve_store(
         &loaded,
         &mode,
@@ -136,6 +137,18 @@ async fn open_and_serve(
     let closed = close(&*opened.store).await;
     served?;
     closed
+}
+
+/// Parses the value of `--store`.
+fn parse_store_kind(kind: &str) -> Outcome<StoreKind> {
+    match kind {
+        "embedded" => Ok(StoreKind::Embedded),
+        "memory" => Ok(StoreKind::Memory),
+        "cassandra" => Ok(StoreKind::Cassandra),
+        _ => Err(Failure::usage(format!(
+            "--store {kind}: expected embedded, cassandra or memory"
+        ))),
+    }
 }
 
 /// Closes the store within [`STORE_CLOSE_TIMEOUT`]. Acknowledged mail is on the disk already.
@@ -257,131 +270,44 @@ async fn serve_store(
     reloader: impl FnOnce(Reloadable) -> Reloader,
 ) -> Outcome {
     let settings = &loaded.settings;
-    let metrics = &Arc::clone(&reloadable.metrics);
-    let clock = ProcessClock::system();
-    let tls_client = outbound::tls(settings, &clock)?;
-    let client_certificates = reloadable.client_certificates.clone();
-    client_certificates.add_to(&tls_client);
-    client_certificates.report(metrics, clock.wall_micros());
-    let web = WebClient::new(tls_client.clone(), clock.clone());
-    let outbound = outbound::setup(settings, Passwords::Read, Some(web))?;
-    let tokens = reloadable.tokens.clone();
-    let services = wiring::services(settings, opened, &clock, metrics, tokens, outbound)?;
-    let preparing = async {
-        wiring::copy_store::take_into_service(opened).await?;
-        wiring::cluster::note_secrets(settings, &*opened.store).await;
-        services.prepare().await;
-        match mode {
-            Mode::Development { .. } => {
-                dev::create_accounts(&services.administration).await?;
-                dev::create_administrator(&services.admins).await
-            }
-            Mode::Production => Ok(()),
-        }
-    };
-    let Some(prepared) = signals.unless_stopped(preparing).await else {
+    let startup = Startup::new(settings, mode, opened, &reloadable)?;
+    let Some(prepared) = signals.unless_stopped(startup.prepare_store()).await else {
         tracing::info!(event = event::SERVICE_STOPPING, "stopped during startup");
         return Ok(());
     };
     prepared?;
 
-    let certificates = reloadable.certificates.as_ref();
-    let acme = wiring::acme::setup(
-        settings,
-        &opened.store,
-        certificates,
-        &tls_client,
-        &clock,
-        metrics,
-    )?;
-    let mut server = Server::new(ServerOptions {
-        octets_in_flight: metrics.octets_in_flight.clone(),
-        ..wiring::server_options(settings, &clock)?
-    });
-    old_servers::connect(&server, settings, &services.old_mailboxes, &clock)?;
-    listen(
-        &mut server,
-        settings,
-        mode.inherited()?,
-        &services,
-        &mut reloadable,
-    )?;
-    let tasks = services.start_tasks();
-    let outbound = services.outbound.as_ref();
-    if let Some(outbound) = outbound {
-        let timeout = settings.outbound.smtp_timeout.0;
-        let connector = server
-            .connector(tls_client.clone())
-            .with_max_timeout(timeout);
-        server.connect(&connector, outbound);
-    }
-    opened.maintenance.join_queue_service(settings, outbound);
-    let (mut process_control, mut reloads) = ProcessControl::new(
-        reloadable.certificates.clone(),
-        client_certificates,
-        acme.clone(),
-        server.connector(tls_client.clone()),
-        tls_client,
-        &clock,
-    );
-    process_control.expects_self_signed = matches!(mode, Mode::Development { .. });
-    let process_control = Arc::new(process_control);
-    let first_steps = mode.first_steps();
-    let context = AppContext {
-        settings,
-        services: &services,
-        opened,
-        metrics,
-        certificates: reloadable.certificates.as_ref(),
-        client_settings: &client_settings(&server, settings, &reloadable),
-        clock: &clock,
-        process_control: &process_control,
-        acme: acme.as_ref(),
-        first_steps: first_steps.as_ref(),
-    };
-    let admin_ports = AdminPorts::open(&context)?;
-    let watching = reloadable.certificates.clone().map(|certificates| {
-        let hostname = settings::hostname(settings).to_string();
-        tokio::spawn(watch_certificates(
-            certificates,
-            hostname,
-            Arc::clone(metrics),
-        ))
-    });
-    let maintenance = Arc::clone(&opened.maintenance);
-    let format_backups = {
-        let clock = clock.clone();
-        tokio::spawn(async move { maintenance.remove_format_backups(clock).await })
-    };
+    let acme = startup.set_up_acme(&reloadable)?;
+    let mut server = startup.open_listeners(&mut reloadable)?;
+    let tasks = startup.services.start_tasks();
+    startup.connect_outbound(&mut server);
 
-    let advice = match mode {
-        Mode::Production => Some(domain_advice::start(&services.administration, settings)),
-        Mode::Development { ports, folder } => {
-            dev::print_introduction(*ports, folder, settings, &*opened.maintenance);
-            None
-        }
-    };
-    tracing::info!(
-        event = event::SERVICE_STARTED,
-        version = env!("CARGO_PKG_VERSION"),
-        store = ?settings.store.kind,
-        folder = %settings.identity.data_dir.display(),
-    );
+    let (process_control, mut reloads) =
+        startup.process_control(&server, &reloadable, acme.clone());
+    let admin_ports =
+        startup.open_admin_ports(&server, &reloadable, &process_control, acme.as_ref())?;
+    let mut housekeeping = startup.spawn_housekeeping(&reloadable);
+    startup.announce();
+
     // This comes last: when clients see that the server is ready, all of the above works.
     let admin_ports = admin_ports.serve(admin_runtime);
-    let ordering = acme.map(|acme| admin_runtime.spawn(async move { match acme.run().await {} }));
+    if let Some(acme) = acme {
+        housekeeping.push(admin_runtime.spawn(async move { match acme.run().await {} }));
+    }
+
     let mut reloader = reloader(reloadable);
     let mut on_hang_up = || match mode {
         Mode::Production => reloader
             .reload()
-            .inspect(|done| process_control.note_reload(done)),
+            .inspect(|result| process_control.note_reload(result)),
         Mode::Development { .. } => {
             let text = "development mode has no configuration to reload";
             tracing::info!(event = event::SERVICE_RELOADED, "{text}");
             Err(text.to_owned())
         }
     };
-    let pickup = PickupThread::start(settings, &services);
+
+    let pickup = PickupThread::start(settings, &startup.services);
     let mut fault = None;
     let shutdown = server.shutdown();
     server
@@ -395,18 +321,204 @@ async fn serve_store(
             }
         })
         .await;
-    for task in [watching, advice, ordering].into_iter().flatten() {
+
+    for task in housekeeping {
         task.abort();
     }
-    format_backups.abort();
     let stop_administration = async {
         opened.maintenance.stop_maintenance();
         admin_ports.stop().await;
     };
     tokio::join!(pickup.finish(), tasks.finish(stop_administration));
+
     match fault {
         None => Ok(()),
         Some(fault) => Err(Failure::software(fault)),
+    }
+}
+
+/// The parts that the steps of the start-up share. The methods are these steps, in their order.
+struct Startup<'a> {
+    settings: &'a Settings,
+    mode: &'a Mode,
+    opened: &'a OpenStore,
+    services: Services,
+    tls_client: TlsClient,
+    clock: ProcessClock,
+    metrics: Arc<Metrics>,
+}
+
+impl<'a> Startup<'a> {
+    /// Creates the TLS client and the services.
+    fn new(
+        settings: &'a Settings,
+        mode: &'a Mode,
+        opened: &'a OpenStore,
+        reloadable: &Reloadable,
+    ) -> Outcome<Self> {
+        let metrics = Arc::clone(&reloadable.metrics);
+        let clock = ProcessClock::system();
+
+        let tls_client = outbound::tls(settings, &clock)?;
+        let client_certificates = &reloadable.client_certificates;
+        client_certificates.add_to(&tls_client);
+        client_certificates.report(&metrics, clock.wall_micros());
+
+        let web = WebClient::new(tls_client.clone(), clock.clone());
+        let outbound = outbound::setup(settings, Passwords::Read, Some(web))?;
+        let tokens = reloadable.tokens.clone();
+        let services = wiring::services(settings, opened, &clock, &metrics, tokens, outbound)?;
+
+        Ok(Self {
+            settings,
+            mode,
+            opened,
+            services,
+            tls_client,
+            clock,
+            metrics,
+        })
+    }
+
+    /// Does the reads and writes that must precede the first session. A signal may cancel this.
+    async fn prepare_store(&self) -> Outcome {
+        wiring::copy_store::take_into_service(self.opened).await?;
+        wiring::cluster::note_secrets(self.settings, &*self.opened.store).await;
+        self.services.prepare().await;
+
+        if let Mode::Development { .. } = self.mode {
+            dev::create_accounts(&self.services.administration).await?;
+            dev::create_administrator(&self.services.admins).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if the server orders no certificates.
+    fn set_up_acme(&self, reloadable: &Reloadable) -> Outcome<Option<Arc<Acme>>> {
+        wiring::acme::setup(
+            self.settings,
+            &self.opened.store,
+            reloadable.certificates.as_ref(),
+            &self.tls_client,
+            &self.clock,
+            &self.metrics,
+        )
+    }
+
+    /// Creates the server with its ports for mail. It accepts no connections until it runs.
+    fn open_listeners(&self, reloadable: &mut Reloadable) -> Outcome<Server> {
+        let mut server = Server::new(ServerOptions {
+            octets_in_flight: self.metrics.octets_in_flight.clone(),
+            ..wiring::server_options(self.settings, &self.clock)?
+        });
+        old_servers::connect(
+            &server,
+            self.settings,
+            &self.services.old_mailboxes,
+            &self.clock,
+        )?;
+
+        listen(
+            &mut server,
+            self.settings,
+            self.mode.inherited()?,
+            &self.services,
+            reloadable,
+        )?;
+        Ok(server)
+    }
+
+    /// Lets the queue open connections to other servers, if sending is enabled.
+    fn connect_outbound(&self, server: &mut Server) {
+        let outbound = self.services.outbound.as_ref();
+        if let Some(outbound) = outbound {
+            let connector = server
+                .connector(self.tls_client.clone())
+                .with_max_timeout(self.settings.outbound.smtp_timeout.0);
+            server.connect(&connector, outbound);
+        }
+        self.opened
+            .maintenance
+            .join_queue_service(self.settings, outbound);
+    }
+
+    fn process_control(
+        &self,
+        server: &Server,
+        reloadable: &Reloadable,
+        acme: Option<Arc<Acme>>,
+    ) -> (Arc<ProcessControl>, ReloadRequests) {
+        let (mut control, reloads) = ProcessControl::new(
+            reloadable.certificates.clone(),
+            reloadable.client_certificates.clone(),
+            acme,
+            server.connector(self.tls_client.clone()),
+            self.tls_client.clone(),
+            &self.clock,
+        );
+        control.expects_self_signed = matches!(self.mode, Mode::Development { .. });
+        (Arc::new(control), reloads)
+    }
+
+    fn open_admin_ports(
+        &self,
+        server: &Server,
+        reloadable: &Reloadable,
+        process_control: &Arc<ProcessControl>,
+        acme: Option<&Arc<Acme>>,
+    ) -> Outcome<AdminPorts> {
+        AdminPorts::open(&AppContext {
+            settings: self.settings,
+            services: &self.services,
+            opened: self.opened,
+            metrics: &self.metrics,
+            certificates: reloadable.certificates.as_ref(),
+            client_settings: &client_settings(server, self.settings, reloadable),
+            clock: &self.clock,
+            process_control,
+            acme,
+            first_steps: self.mode.first_steps().as_ref(),
+        })
+    }
+
+    /// Spawns the tasks that the shutdown aborts, instead of waiting for them.
+    fn spawn_housekeeping(&self, reloadable: &Reloadable) -> Vec<JoinHandle<()>> {
+        let mut tasks = Vec::new();
+        if let Some(certificates) = reloadable.certificates.clone() {
+            let hostname = settings::hostname(self.settings).to_string();
+            tasks.push(tokio::spawn(watch_certificates(
+                certificates,
+                hostname,
+                Arc::clone(&self.metrics),
+            )));
+        }
+
+        let maintenance = Arc::clone(&self.opened.maintenance);
+        let clock = self.clock.clone();
+        tasks.push(tokio::spawn(async move {
+            maintenance.remove_format_backups(clock).await;
+        }));
+
+        if let Mode::Production = self.mode {
+            tasks.push(domain_advice::start(
+                &self.services.administration,
+                self.settings,
+            ));
+        }
+        tasks
+    }
+
+    /// Logs the start; in development mode, also prints the introduction.
+    fn announce(&self) {
+        if let Mode::Development { ports, folder } = self.mode {
+            dev::print_introduction(*ports, folder, self.settings, &*self.opened.maintenance);
+        }
+        tracing::info!(
+            event = event::SERVICE_STARTED,
+            version = env!("CARGO_PKG_VERSION"),
+            store = ?self.settings.store.kind,
+            folder = %self.settings.identity.data_dir.display(),
+        );
     }
 }
 

@@ -6,21 +6,23 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use cassmail_config::{Settings, check_secret_file};
-use cassmail_net::{CertificateFiles, ClientAuthorities, ClientCertificate, Expiry, TlsClient};
+use cassmail_net::{
+    CertificateFiles, CertificateSummary, ClientAuthorities, ClientCertificate, Expiry, TlsClient,
+};
 use cassmail_telemetry::ClientTlsSetting::{self, Authorities, Certificate, RevocationLists};
 use cassmail_telemetry::{Label as _, Metrics, event};
 
 use crate::exit::{Failure, Outcome};
 
-/// What the status calls them if they fail.
+/// The name under which the status lists unusable files.
 const PART: &str = "A file for client certificates";
 
 /// The content of the files. Clones, listeners and the TLS client share it, so all see a reload.
 #[derive(Clone, Default)]
 pub struct ClientCertificates {
-    /// By the name of the listener.
+    /// The CAs and CRLs by the name of their listener; a slot is empty until its files are usable.
     listeners: Vec<(String, Arc<ArcSwapOption<ClientAuthorities>>)>,
-    /// By the table of the configuration; routes are numbered from 1.
+    /// The certificates by their table in the configuration, such as `outbound.route.1`.
     smarthosts: Vec<(String, Arc<ArcSwapOption<ClientCertificate>>)>,
 }
 
@@ -36,54 +38,79 @@ pub(crate) struct FileEntry {
     fingerprint: String,
 }
 
+impl FileEntry {
+    fn of_certificate(table: &str, kind: ClientTlsSetting, summary: &CertificateSummary) -> Self {
+        Self {
+            setting: format!("{table}.{}", kind.text()),
+            name: summary.name.clone(),
+            expiry: Expiry(Some(summary.not_after)),
+            kind,
+            fingerprint: summary.fingerprint.clone(),
+        }
+    }
+}
+
 impl ClientCertificates {
     /// Reads all files; an error names the table of the configuration, and the file.
     pub fn load(settings: &Settings) -> Outcome<Self> {
-        let (all, failures) = Self::read(settings);
-        failures.into_iter().next().map_or(Ok(all), Err)
+        let (certificates, failures) = Self::read(settings);
+        failures.into_iter().next().map_or(Ok(certificates), Err)
     }
 
-    /// Reads what can be read. A list that a timer has left empty must not keep other mail from
-    /// starting: until a reload, its listener refuses all clients, and mail for a smarthost waits.
+    /// Reads the usable files, and reports the others. A CRL that a failed download has left empty
+    /// must not keep the server from starting. Until a reload, a listener with a bad file refuses
+    /// all clients, and mail for a smarthost with a bad file is deferred.
     pub(crate) fn load_to_serve(settings: &Settings, metrics: &Metrics) -> Self {
-        let (all, failures) = Self::read(settings);
+        let (certificates, failures) = Self::read(settings);
         if let Some(error) = report_failures(&failures, metrics) {
             tracing::error!(event = event::SERVICE_ADVICE, error, "{PART} does not work");
         }
-        all
+        certificates
     }
 
     fn read(settings: &Settings) -> (Self, Vec<Failure>) {
-        let (mut all, mut failures) = (Self::default(), Vec::new());
+        let mut certificates = Self::default();
+        let mut failures = Vec::new();
+
         for listener in &settings.listeners {
-            let (name, Some(file)) = (listener.name.clone(), &listener.client_ca) else {
+            let Some(file) = &listener.client_ca else {
                 continue;
             };
+            let name = listener.name.clone();
             let about = format!("listener.{name}: failed to");
-            let read = ClientAuthorities::read(file, listener.client_crl.as_deref())
-                .map_err(|error| failures.push(Failure::configuration(error).about(&about)));
-            all.listeners
-                .push((name, ArcSwapOption::from_pointee(read.ok()).into()));
+            let authorities = ClientAuthorities::read(file, listener.client_crl.as_deref())
+                .map_err(|error| failures.push(Failure::configuration(error).about(&about)))
+                .ok();
+            certificates
+                .listeners
+                .push((name, ArcSwapOption::from_pointee(authorities).into()));
         }
-        let routes = settings.routes.iter().zip(1_usize..);
-        let routes = routes.map(|(route, at)| (format!("outbound.route.{at}"), &route.server));
+
+        let routes = settings
+            .routes
+            .iter()
+            .zip(1_usize..)
+            .map(|(route, number)| (format!("outbound.route.{number}"), &route.server));
         let smarthost = ("outbound.smarthost".to_owned(), &settings.smarthost);
         for (table, server) in routes.chain([smarthost]) {
             let chain = server.client_certificate.clone();
             let Some((chain, key)) = chain.zip(server.client_key.clone()) else {
                 continue;
             };
-            let read = read_certificate(&table, &CertificateFiles { chain, key });
-            let read = read.map_err(|failure| failures.push(failure));
-            all.smarthosts
-                .push((table, ArcSwapOption::from_pointee(read.ok()).into()));
+            let certificate = read_certificate(&table, &CertificateFiles { chain, key })
+                .map_err(|failure| failures.push(failure))
+                .ok();
+            certificates
+                .smarthosts
+                .push((table, ArcSwapOption::from_pointee(certificate).into()));
         }
-        (all, failures)
+
+        (certificates, failures)
     }
 
-    /// Reads the files of the same settings again, for the next handshakes. A bad file, or one with
-    /// an older list, keeps its last good content. Returns the settings whose files have changed,
-    /// and what is wrong with the bad ones.
+    /// Reloads the files for future handshakes; `settings` must be those of the first load. For a
+    /// bad file or an older CRL, the last good content stays in use. Returns the settings whose
+    /// files have changed, and the errors of the bad files.
     pub(crate) fn reload(
         &self,
         settings: &Settings,
@@ -91,8 +118,10 @@ impl ClientCertificates {
     ) -> (BTreeSet<String>, Option<String>) {
         let before = self.entries();
         let (new, mut failures) = Self::read(settings);
+
         for ((listener, in_use), (_, new)) in self.listeners.iter().zip(&new.listeners) {
-            let (old, mut new) = (in_use.load_full(), new.load_full());
+            let old = in_use.load_full();
+            let mut new = new.load_full();
             if let Some(name) = old.as_ref().and_then(|old| old.outdated_in(new.as_ref()?)) {
                 failures.push(Failure::configuration(anyhow::anyhow!(
                     "listener.{listener}.client_crl: the list of {name} is older than that in use, \
@@ -100,27 +129,39 @@ impl ClientCertificates {
                 )));
                 new = None;
             }
+
+            // A bad CA file must not hold back a good CRL file, nor the reverse.
             let partly_new = || {
-                let files = settings.listeners.iter().find(|it| it.name == *listener)?;
+                let files = settings
+                    .listeners
+                    .iter()
+                    .find(|candidate| candidate.name == *listener)?;
                 let (file, list_file) = files.client_ca.as_ref().zip(files.client_crl.as_ref())?;
                 old.as_ref()?.read_either(file, list_file).map(Arc::new)
             };
             in_use.store(new.or_else(partly_new).or(old));
         }
+
         for ((_, in_use), (_, new)) in self.smarthosts.iter().zip(&new.smarthosts) {
             in_use.store(new.load_full().or_else(|| in_use.load_full()));
         }
+
         let after = self.entries();
-        let both = before.iter().chain(&after);
-        let changed = both.filter(|entry| before.contains(entry) != after.contains(entry));
-        let changed = changed.map(|entry| entry.setting.clone()).collect();
-        (changed, report_failures(&failures, metrics))
+        let changed_settings = before
+            .iter()
+            .chain(&after)
+            .filter(|entry| before.contains(entry) != after.contains(entry))
+            .map(|entry| entry.setting.clone())
+            .collect();
+        (changed_settings, report_failures(&failures, metrics))
     }
 
     /// The authorities of a listener; none if it has no `client_ca`.
     pub(crate) fn of_listener(&self, name: &str) -> Option<Arc<ArcSwapOption<ClientAuthorities>>> {
-        let found = self.listeners.iter().find(|(listener, _)| listener == name);
-        found.map(|(_, authorities)| Arc::clone(authorities))
+        self.listeners
+            .iter()
+            .find(|(listener, _)| listener == name)
+            .map(|(_, authorities)| Arc::clone(authorities))
     }
 
     /// Gives a TLS client the certificates for smarthosts.
@@ -130,35 +171,31 @@ impl ClientCertificates {
         }
     }
 
+    /// The certificates and CRLs that are in use.
     pub(crate) fn entries(&self) -> Vec<FileEntry> {
         let mut entries = Vec::new();
-        let mut add = |table: &str, kind: ClientTlsSetting, name: &str, fingerprint: &str, end| {
-            entries.push(FileEntry {
-                setting: format!("{table}.{}", kind.text()),
-                name: name.to_owned(),
-                expiry: Expiry(Some(end)),
-                kind,
-                fingerprint: fingerprint.to_owned(),
-            });
-        };
-        for (name, files) in usable(&self.listeners) {
-            let table = &format!("listener.{name}");
-            for it in &files.authorities {
-                add(table, Authorities, &it.name, &it.fingerprint, it.not_after);
+        for (listener, files) in usable(&self.listeners) {
+            let table = format!("listener.{listener}");
+            for authority in &files.authorities {
+                entries.push(FileEntry::of_certificate(&table, Authorities, authority));
             }
-            for it in &files.lists {
-                add(
-                    table,
-                    RevocationLists,
-                    &it.name,
-                    &it.fingerprint,
-                    it.next_update,
-                );
+            for list in &files.lists {
+                entries.push(FileEntry {
+                    setting: format!("{table}.{}", RevocationLists.text()),
+                    name: list.name.clone(),
+                    expiry: Expiry(Some(list.next_update)),
+                    kind: RevocationLists,
+                    fingerprint: list.fingerprint.clone(),
+                });
             }
         }
+
         for (table, certificate) in usable(&self.smarthosts) {
-            let it = &certificate.summary;
-            add(table, Certificate, &it.name, &it.fingerprint, it.not_after);
+            entries.push(FileEntry::of_certificate(
+                table,
+                Certificate,
+                &certificate.summary,
+            ));
         }
         entries
     }
@@ -176,6 +213,7 @@ impl ClientCertificates {
                 advice.push(format!("{}: {} {problem}", entry.setting, entry.name));
             }
         }
+
         for (listener, files) in usable(&self.listeners) {
             for name in &files.without_list {
                 advice.push(format!(
@@ -184,6 +222,7 @@ impl ClientCertificates {
                 ));
             }
         }
+
         for (table, certificate) in usable(&self.smarthosts) {
             if !certificate.summary.is_for_clients {
                 advice.push(format!(
@@ -199,11 +238,15 @@ impl ClientCertificates {
     pub(crate) fn report(&self, metrics: &Metrics, wall_micros: u64) {
         let entries = self.entries();
         for &kind in ClientTlsSetting::ALL {
-            let of_kind = entries.iter().filter(|entry| entry.kind == kind);
-            let first = of_kind.filter_map(|entry| entry.expiry.0).min();
+            let earliest_expiry = entries
+                .iter()
+                .filter(|entry| entry.kind == kind)
+                .filter_map(|entry| entry.expiry.0)
+                .min();
             let gauge = metrics.tls_client_not_after_seconds.of(kind);
-            gauge.set(first.unwrap_or(0).cast_signed());
+            gauge.set(earliest_expiry.unwrap_or(0).cast_signed());
         }
+
         for (listener, files) in usable(&self.listeners) {
             let names = files.without_list.join(", ");
             let failure = format!("it has no list of {names}, whose clients are refused");
@@ -212,6 +255,7 @@ impl ClientCertificates {
                 .failing_parts
                 .set(&part, (!files.without_list.is_empty()).then_some(failure));
         }
+
         for advice in self.advice(wall_micros) {
             tracing::warn!(event = event::SERVICE_ADVICE, "{advice}");
         }
@@ -227,14 +271,17 @@ fn report_failures(failures: &[Failure], metrics: &Metrics) -> Option<String> {
     error
 }
 
-fn usable<T>(all: &[(String, Arc<ArcSwapOption<T>>)]) -> impl Iterator<Item = (&str, Arc<T>)> {
-    all.iter()
+/// The name and current content of each slot that is not empty.
+fn usable<T>(slots: &[(String, Arc<ArcSwapOption<T>>)]) -> impl Iterator<Item = (&str, Arc<T>)> {
+    slots
+        .iter()
         .filter_map(|(name, files)| Some((name.as_str(), files.load_full()?)))
 }
 
 fn read_certificate(table: &str, files: &CertificateFiles) -> Outcome<ClientCertificate> {
     let about = format!("{table}.client_key:");
     check_secret_file(&files.key).map_err(|error| Failure::configuration(error).about(&about))?;
+
     let about = format!("{table}.client_certificate: failed to");
     ClientCertificate::read(files).map_err(|error| Failure::configuration(error).about(&about))
 }

@@ -22,7 +22,7 @@ pub async fn options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcom
     options.located().await.map_err(open_failure)
 }
 
-/// [`options`] without a question to the cluster. Reads the password and the certificates.
+/// Like [`options`], but does not contact the cluster. Reads the password and the certificates.
 pub fn configured_options(settings: &Settings, ids: Option<&Arc<IdMinter>>) -> Outcome<Options> {
     let cassandra = &settings.cassandra;
     Ok(Options {
@@ -50,6 +50,7 @@ fn login(settings: &Settings) -> Outcome<Option<Login>> {
     let (Some(user), Some(file)) = (&cassandra.user, &cassandra.password_file) else {
         return Ok(None);
     };
+
     let password = cassmail_config::read_secret(file)
         .map_err(|error| Failure::configuration(error).about("store.cassandra.password_file:"))?;
     Ok(Some(Login {
@@ -70,35 +71,49 @@ fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
     let Some(authorities) = &cassandra.ca_certificate else {
         return Ok(None);
     };
+
     let own = cassandra.certificate.clone().zip(cassandra.key.clone());
     if let Some((_, key)) = &own {
         cassmail_config::check_secret_file(key)
             .map_err(|error| Failure::configuration(error).about("store.cassandra.key:"))?;
     }
+
     let files = EncryptionFiles {
         authorities: authorities.clone(),
         own,
     };
-    let encryption = Encryption::from_files(&files);
-    encryption.map(Some).map_err(Failure::configuration)
+    Encryption::from_files(&files)
+        .map(Some)
+        .map_err(Failure::configuration)
 }
 
 /// Checks the cluster, and creates the keyspace and its tables unless that cannot succeed. Returns
 /// the problems that remain.
 pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Vec<Finding>> {
-    let wanted = settings.cassandra.replication.0.clone();
-    let checked = check_readiness(options, Replication(wanted.into_iter().collect())).await;
+    let configured_replication = Replication(
+        settings
+            .cassandra
+            .replication
+            .0
+            .clone()
+            .into_iter()
+            .collect(),
+    );
     let Readiness {
         replication,
         mut obstacles,
         mut findings,
         ..
-    } = checked.map_err(open_failure)?;
+    } = check_readiness(options, configured_replication)
+        .await
+        .map_err(open_failure)?;
+
     findings.retain(|finding| finding.state == State::Failed);
     if !obstacles.is_empty() {
         obstacles.append(&mut findings);
         return Err(refuse(&obstacles));
     }
+
     init(options, &replication).await.map_err(open_failure)?;
     if settings.cassandra.replication.0.is_empty() {
         print::remark(format!("replicas: {replication}"));
@@ -106,7 +121,7 @@ pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Ve
     Ok(findings)
 }
 
-/// Prints what is wrong with a cluster, each with its remedy.
+/// Prints the findings about a cluster, each with its remedy.
 pub fn print_findings(findings: &[Finding]) {
     for Finding {
         state,
@@ -132,16 +147,17 @@ pub fn refuse(problems: &[Finding]) -> Failure {
 pub(super) async fn open_snapshot(file: &Path) -> Outcome<Cassandra> {
     let mut loaded = settings::load_other(file)?;
     loaded.settings.store.kind = StoreKind::Cassandra;
-    // It is only read.
+    // The keyspace is only read, so its durability does not matter.
     loaded.settings.cassandra.allow_periodic_commit_log = true;
     settings::check(&loaded, &[])?;
+
     let options = options(&loaded.settings, None).await?;
     Cassandra::open_to_read(&options)
         .await
         .map_err(open_failure)
 }
 
-/// Lets `setup` on further machines check their secret files.
+/// Stores fingerprints of the shared secrets, so that `setup` on other machines can check theirs.
 pub(crate) async fn note_secrets(settings: &Settings, store: &dyn Store) {
     for (setting, file) in [
         ("store.secret_file", &settings.store.secret_file),
@@ -150,7 +166,7 @@ pub(crate) async fn note_secrets(settings: &Settings, store: &dyn Store) {
         if settings.store.kind == StoreKind::Cassandra
             && let Some(Ok(secret)) = file.as_deref().map(cassmail_config::read_secret)
         {
-            // Mail does not depend on it, and the next start tries again.
+            // Mail does not depend on the fingerprint, and the next start tries again.
             let _ = note_shared_secret(store, setting, secret.expose()).await;
         }
     }
@@ -177,7 +193,7 @@ pub(crate) async fn open(
             create_tables(settings, &options).await?;
             Cassandra::open(&options).await.map_err(open_failure)
         }
-        opened => opened.map_err(open_failure),
+        result => result.map_err(open_failure),
     }
 }
 

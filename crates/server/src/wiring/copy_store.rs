@@ -20,22 +20,24 @@ use super::store_maintenance::{StoreByKind, StoreMaintenance};
 use super::{OpenStore, open_store};
 use crate::exit::{Failure, Outcome};
 
-/// The file in a backup that no server has used. It has the time of the backup, in microseconds.
+/// The file that marks a backup until a server uses it. Contains the time of the backup, in
+/// microseconds since 1970.
 const BACKUP_FILE: &str = "BACKUP";
 
-/// The file in a data folder whose last pass has ended. It names the target.
+/// The file that marks the source of a copy after the last pass. Contains the name of the target.
 const MOVED_FILE: &str = "MOVED";
 
-/// Notes in a new backup that it is one.
+/// Marks a folder as a backup that was taken at this time.
 pub(super) fn label_backup(folder: &Path, micros: u64) -> io::Result<()> {
     fs::write(folder.join(BACKUP_FILE), micros.to_string())
 }
 
-/// Notes that a server uses a store, which is then neither a backup nor the target of a pass.
+/// Records that a server uses a store, which is then neither a backup nor the target of a copy.
+/// Fails if the store has moved.
 pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
     let file = opened.maintenance.data_dir.join(MOVED_FILE);
-    if let (StoreByKind::Embedded(_), Ok(target)) =
-        (&opened.maintenance.store, fs::read_to_string(&file))
+    if let StoreByKind::Embedded(_) = &opened.maintenance.store
+        && let Ok(target) = fs::read_to_string(&file)
     {
         return Err(Failure::configuration(anyhow!(
             "this store has moved to {target}; serve that one. To go back to the mail and the \
@@ -43,12 +45,14 @@ pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
             file.display()
         )));
     }
-    // Usually there is none. If it stays, a last pass names it.
+
+    // The file rarely exists. If it cannot be removed, the last pass of a later copy reports it.
     let _ = fs::remove_file(opened.maintenance.data_dir.join(BACKUP_FILE));
-    if clear_mark(&*opened.store)
+
+    let was_copy_target = clear_mark(&*opened.store)
         .await
-        .map_err(Failure::unavailable)?
-    {
+        .map_err(Failure::unavailable)?;
+    if was_copy_target {
         tracing::warn!(
             event = event::SERVICE_ADVICE,
             "serving a copy whose last pass has not succeeded; it may lack recent changes, may \
@@ -81,12 +85,14 @@ impl CopyStore {
                 file.display()
             )));
         }
+
         let label = fs::read_to_string(file).unwrap_or_default();
         let now = ProcessClock::system().wall_micros();
         if !is_last && label.is_empty() {
-            // A snapshot of the file system, or the backup of an older version.
+            // File system snapshots and backups of older versions have no label yet.
             label_backup(&self.maintenance.data_dir, now).map_err(Failure::unavailable)?;
         }
+
         Ok(CopyPass {
             source: store.id(),
             as_of: UnixTime::from_micros(label.parse().unwrap_or(now)),
@@ -94,15 +100,20 @@ impl CopyStore {
         })
     }
 
-    /// Keeps servers away from this source: no pass would bring their mail to the target.
+    /// Marks this source as moved, so that no server starts on it: new mail would never reach the
+    /// target.
     pub fn retire(&self, target: &str) -> io::Result<()> {
         fs::write(self.maintenance.data_dir.join(MOVED_FILE), target)
     }
 
-    /// Fails if a server uses this store: a pass would remove the mail that it accepts.
+    /// Fails if a server uses this target: a pass would remove the mail that the server accepts.
     pub async fn check_unused(&self) -> Outcome {
-        let nodes = self.maintenance.running_nodes().await;
-        let nodes = nodes.map_err(|why| Failure::unavailable(anyhow!(why)))?;
+        let nodes = self
+            .maintenance
+            .running_nodes()
+            .await
+            .map_err(|reason| Failure::unavailable(anyhow!(reason)))?;
+
         match nodes
             .iter()
             .find(|node| !node.is_this && node.state == NodeState::Alive)
@@ -119,6 +130,7 @@ impl CopyStore {
     pub async fn keep_lock(&self) -> Failure {
         /// Time between two renewals of the lease.
         const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
+
         let Some(lease) = &self.lease else {
             return std::future::pending().await;
         };
@@ -134,12 +146,12 @@ impl CopyStore {
 
     /// Releases the lock and closes the store.
     pub async fn close(self) -> Outcome {
-        let released = match self.lease {
+        let release_result = match self.lease {
             Some(lease) => lease.into_inner().release().await,
             None => Ok(()),
         };
         self.store.close().await.map_err(Failure::unavailable)?;
-        released.map_err(Failure::unavailable)
+        release_result.map_err(Failure::unavailable)
     }
 }
 
@@ -148,6 +160,7 @@ pub async fn open_for_copy(settings: &Settings) -> Outcome<CopyStore> {
     let OpenStore {
         store, maintenance, ..
     } = open_store(settings, MissingSchema::Refuse).await?;
+
     let lease = match &maintenance.store {
         StoreByKind::Cassandra(cassandra) => match cassandra.lease_for_copy().await {
             Ok(lease) => Some(tokio::sync::Mutex::new(lease)),
@@ -158,6 +171,7 @@ pub async fn open_for_copy(settings: &Settings) -> Outcome<CopyStore> {
         },
         StoreByKind::Memory | StoreByKind::Embedded(_) => None,
     };
+
     Ok(CopyStore {
         store,
         maintenance,

@@ -14,11 +14,12 @@ use cassmail_telemetry::chain;
 
 use crate::exit::{Failure, Outcome};
 
-/// Checks the settings, and reads the passwords. The server starts without those: mail must arrive.
+/// Checks the settings and the password files. The start of the server does not check these files,
+/// since mail must arrive even if logins fail.
 pub fn check(settings: &Settings, clock: &ProcessClock) -> Outcome {
     directories(settings, clock)?;
-    for file in settings.ldap.iter().flat_map(|one| &one.password_file) {
-        password(file).map_err(|error| wrong(&error))?;
+    for file in settings.ldap.iter().flat_map(|ldap| &ldap.password_file) {
+        read_password(file).map_err(|error| setting_failure(&error))?;
     }
     Ok(())
 }
@@ -27,6 +28,7 @@ pub(super) fn directories(settings: &Settings, clock: &ProcessClock) -> Outcome<
     if !settings.has_ldap() {
         return Ok(Vec::new());
     }
+
     let name_servers = settings.dns.name_servers.clone();
     // An administrator has named the hosts, so `outbound.allowed_networks` does not apply.
     let resolver = DnsResolver::new(
@@ -39,36 +41,47 @@ pub(super) fn directories(settings: &Settings, clock: &ProcessClock) -> Outcome<
         tls: super::outbound::tls(settings, clock)?,
         clock: Arc::new(clock.clone()),
     };
-    let used = settings.ldap.iter().filter(|one| !one.domains.is_empty());
-    used.map(|one| directory(one, &transport).map_err(|error| wrong(&error)))
+
+    settings
+        .ldap
+        .iter()
+        .filter(|ldap| !ldap.domains.is_empty())
+        .map(|ldap| directory(ldap, &transport).map_err(|error| setting_failure(&error)))
         .collect()
 }
 
 fn directory(ldap: &Ldap, transport: &Transport) -> Result<LdapOptions, String> {
     let search = UserSearch::new(&ldap.base, &ldap.address_attribute, &ldap.filter)?;
     let login = ldap.bind_dn.clone().zip(ldap.password_file.clone());
+
     let mut servers: Vec<Arc<dyn LdapServer>> = Vec::new();
     for url in &ldap.urls {
         servers.push(Arc::new(LdapClient {
             url: url.parse().map_err(|error| format!("urls: {error}"))?,
             login: login
                 .clone()
-                .map(|(dn, file)| ServiceLogin::new(dn, move || password(&file))),
+                .map(|(dn, file)| ServiceLogin::new(dn, move || read_password(&file))),
             search: search.clone(),
             transport: transport.clone(),
         }));
     }
+
     Ok(LdapOptions {
         domains: ldap.domains.clone(),
         servers,
     })
 }
 
-/// An empty password would make the searches anonymous. They might find nobody, and refuse all.
-fn password(file: &Path) -> Result<SavedPassword, String> {
-    let saved_at = file.metadata().and_then(|it| it.modified()).ok();
-    let read = read_secret(file).map_err(|error| format!("password_file: {}", chain(&error)))?;
-    let password = read
+/// Reads `password_file`. An empty password is an error: the bind would be anonymous, so searches
+/// might find nobody, and all logins would be refused.
+fn read_password(file: &Path) -> Result<SavedPassword, String> {
+    let saved_at = file
+        .metadata()
+        .and_then(|metadata| metadata.modified())
+        .ok();
+    let content = read_secret(file).map_err(|error| format!("password_file: {}", chain(&error)))?;
+
+    let password = content
         .expose()
         .trim_start_matches('\u{feff}')
         .trim_matches(['\r', '\n']);
@@ -78,11 +91,12 @@ fn password(file: &Path) -> Result<SavedPassword, String> {
             file.display()
         ));
     }
+
     let secret = Secret::new(password.to_owned());
     Ok(SavedPassword { secret, saved_at })
 }
 
-/// `error` begins with the name of a setting.
-fn wrong(error: &str) -> Failure {
+/// The failure for an `error` that begins with the name of a setting in `[[login.ldap]]`.
+fn setting_failure(error: &str) -> Failure {
     Failure::configuration(anyhow!("login.ldap.{error}"))
 }
