@@ -13,7 +13,7 @@
 //! | what becomes of mail from `sendmail`? | `pickup/` |
 //! | who gets a surrogate? | `surrogate.rs` |
 //! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
-//! | when is LDAP asked? | `login/by_ldap.rs`, `login/ldap/history.rs` |
+//! | when is LDAP asked? | `login/by_ldap.rs`, `login/ldap/cache.rs` |
 //! | what ends a session whose login was revoked? | `login/open_logins.rs` |
 //! | how full may a mailbox be? | `policy/quota/` |
 //! | what removes old mail? | `policy/retention/` |

@@ -1,8 +1,8 @@
-//! Decides what LDAP is asked for a login.
+//! Verifies the logins of accounts whose passwords are in LDAP.
 //!
-//! These logins must reach neither the cache of local passwords nor the upgrade of hashes. Their
-//! accounts may have the same marker for a hash, so that cache would open one user's mailbox with
-//! another's password; and an upgrade would store the password as a local one.
+//! These logins must bypass the cache of local passwords and the upgrade of hashes. Several
+//! accounts may have the same marker in place of a hash, so that cache would open one user's
+//! mailbox with another user's password. An upgrade would store the LDAP password as a local one.
 
 use cassmail_mail::Address;
 use cassmail_store::directory::LoginService;
@@ -15,21 +15,21 @@ use super::{
 };
 
 impl Logins {
-    /// The address of an account whose password is in LDAP, or an unknown one in such a domain.
+    /// The address under which a login is handled by LDAP; `None` for a local login. An unknown
+    /// name in a domain with LDAP counts, too, so that it gets the same replies as an account.
     pub(super) fn ldap_address(
         &self,
-        typed: Option<&Address>,
-        found: Option<&FoundAccount>,
+        typed_address: Option<&Address>,
+        account: Option<&FoundAccount>,
     ) -> Option<Address> {
-        match found {
-            Some(found) => found
+        match account {
+            Some(account) => account
                 .credentials
                 .uses_ldap()
-                .then(|| found.profile.address.clone()),
-            None => {
-                let typed = typed.filter(|typed| self.ldap.directory(typed.domain()).is_some());
-                typed.map(|typed| self.directory.canonical(typed))
-            }
+                .then(|| account.profile.address.clone()),
+            None => typed_address
+                .filter(|address| self.ldap.directory(address.domain()).is_some())
+                .map(|address| self.directory.canonical(address)),
         }
     }
 
@@ -38,7 +38,7 @@ impl Logins {
         attempt: Attempt,
         address: &Address,
         proof: &Proof,
-        found: Option<FoundAccount>,
+        account: Option<FoundAccount>,
         service: Option<LoginService>,
     ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
         let Proof::Password(password) = proof else {
@@ -48,35 +48,42 @@ impl Logins {
         if password.expose().is_empty() {
             return Err(LoginFailure::Wrong(WRONG_PASSWORD));
         }
+
         let mut login = LdapLogin {
             attempt,
             address,
             session_epoch: 0,
             password: Some(password),
         };
-        let Some(account) = found.as_ref().filter(|found| found.profile.allows_logins()) else {
+        let Some(FoundAccount { credentials, .. }) = account
+            .as_ref()
+            .filter(|account| account.profile.allows_logins())
+        else {
             self.ldap.imitate(&login)?;
-            return Err(LoginFailure::Wrong(match found {
+            return Err(LoginFailure::Wrong(match account {
                 Some(_) => "account is disabled, or its logins are off",
                 None => "no such account",
             }));
         };
-        login.session_epoch = account.credentials.session_epoch;
-        let app_for = |service| app_password::matching(&account.credentials, password, service);
-        let matched = match service.and_then(app_for) {
+        login.session_epoch = credentials.session_epoch;
+
+        // An app password is verified here; LDAP only says whether its user may still log in.
+        let app_password_for = |service| app_password::matching(credentials, password, service);
+        let credential = match service.and_then(app_password_for) {
             Some(name) => {
                 login.password = None;
                 MatchedCredential::AppPassword(name)
             }
-            None if app_for(LoginService::Pop3)
-                .or(app_for(LoginService::Submission))
+            None if app_password_for(LoginService::Pop3)
+                .or(app_password_for(LoginService::Submission))
                 .is_some() =>
             {
                 return Err(LoginFailure::Wrong("app password of another service"));
             }
             None => MatchedCredential::Own,
         };
+
         self.ldap.check(&login).await?;
-        verdict(found, Some(matched))
+        verdict(account, Some(credential))
     }
 }

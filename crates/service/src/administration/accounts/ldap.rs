@@ -19,31 +19,51 @@ use crate::login::ldap::{LdapAnswer, LdapDirectory, LdapResult};
 /// What an import does with an address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LdapImportOutcome {
-    /// It gets an account, with this marker in place of a hash.
+    /// An account is created, with this marker in place of a password hash.
     Created(String),
-    /// Its account gets its password from LDAP instead of a local one.
+    /// The account is switched to the password in LDAP, or gets the entry ID that it lacks.
     Converted,
-    /// Its account keeps its local password.
+    /// The account keeps its local password.
     Local,
-    /// The password of its account is in LDAP already.
+    /// The account already uses the password in LDAP.
     Unchanged,
-    /// The same, but no user who may log in has the address.
+    /// The account uses LDAP, but no user who may log in has its address.
     Missing,
-    /// It gets no account on purpose.
+    /// The address deliberately gets no account, for this reason.
     Skipped(String),
-    /// It should have an account, but cannot get one.
+    /// The address cannot be imported, for this reason.
     Failed(String),
 }
 
 use LdapImportOutcome as Outcome;
 
-/// What an import is planned from. Addresses are in their canonical form.
+/// Where the password of an existing account is checked.
+#[derive(PartialEq)]
+enum PasswordLocation {
+    Local,
+    /// In LDAP; the account belongs to the entry with this ID.
+    LdapEntry(String),
+    /// In LDAP; no ID of an entry is recorded.
+    LdapWithoutId,
+}
+
+impl PasswordLocation {
+    fn of(credentials: &Credentials) -> Self {
+        match ldap_entry_id(&credentials.password_hash) {
+            None => Self::Local,
+            Some("") => Self::LdapWithoutId,
+            Some(id) => Self::LdapEntry(id.to_owned()),
+        }
+    }
+}
+
+/// The accounts and LDAP users from which an import is planned. Addresses are in canonical form.
 #[derive(Default)]
 struct Inventory {
-    /// For each account, the ID of its entry: empty if unknown, none with a local password.
-    accounts: HashMap<Address, Option<String>>,
+    /// The existing accounts of the domain.
+    accounts: HashMap<Address, PasswordLocation>,
     /// For each address in LDAP, the number of its users.
-    owners: HashMap<Address, usize>,
+    user_counts: HashMap<Address, usize>,
     /// For each address in LDAP, the ID of its entry.
     entry_ids: HashMap<Address, String>,
     /// For the ID of an entry, the account that was created or converted for it.
@@ -51,37 +71,39 @@ struct Inventory {
 }
 
 impl Administration {
-    /// The URL and the answer of each server for an address, which needs no account.
+    /// Checks an address, which needs no account, on each server. Returns their URLs and answers.
     pub async fn check_ldap(
         &self,
         address: &Address,
         password: Option<&Secret>,
     ) -> AdminResult<Vec<(String, LdapResult<LdapAnswer>)>> {
-        Ok(self
-            .ldap_directory(address.domain())?
-            .check_each(address, password)
-            .await)
+        let directory = self.ldap_directory(address.domain())?;
+        Ok(directory.check_each(address, password).await)
     }
 
-    /// Replaces the local password of an account with that in LDAP, and ends its sessions.
+    /// Switches an account to its password in LDAP, and ends its sessions.
     pub async fn use_ldap_password(&self, address: &Address) -> AdminResult<()> {
         let account = self.convertible_account(address).await?;
-        let own = account.1.address.clone();
-        let found = match self.ldap_directory(own.domain())?.find(&own).await {
+        let primary = account.1.address.clone();
+
+        let lookup = match self.ldap_directory(primary.domain())?.find(&primary).await {
             Ok(LdapAnswer::Found(user)) => Ok(user),
             Ok(LdapAnswer::Refused(reason)) => Err(reason.to_owned()),
             Err(error) => Err(error.to_string()),
         };
-        let user = found.map_err(|reason| AdministrationError::NotConvertible(own, reason))?;
+        let user = lookup.map_err(|reason| AdministrationError::NotConvertible(primary, reason))?;
+
         self.replace_password(account, NewPassword::Hash(marker(user.id.as_ref())))
             .await
     }
 
+    /// Reads an account. Fails if its local password is needed to fetch mail from the old server.
     async fn convertible_account(
         &self,
         address: &Address,
     ) -> AdminResult<(AccountId, Profile, Credentials)> {
         let (id, profile, credentials) = self.account(address).await?;
+
         let may_move = profile.awaits_import || profile.has_old_mailbox;
         if may_move
             && self
@@ -97,10 +119,11 @@ impl Administration {
                 reason.to_owned(),
             ));
         }
+
         Ok((id, profile, credentials))
     }
 
-    /// Checks that passwords in LDAP keep their directory if their accounts change the domain.
+    /// Fails if moving accounts to the domain `to` would take them out of their LDAP directory.
     pub(crate) fn check_same_ldap(&self, from: &Domain, to: &Domain) -> AdminResult<()> {
         match self.ldap.directory(from) {
             Some(directory) if !directory.has(to) => {
@@ -117,8 +140,8 @@ impl Administration {
             .await
     }
 
-    /// Plans an account for each user of a domain; with `converts`, existing ones also get their
-    /// password from LDAP. The caller makes the changes, so that each is audited.
+    /// Plans an account for each LDAP user of a domain; with `converts`, existing accounts are also
+    /// switched to LDAP. The caller makes the changes, so that each is audited.
     pub async fn plan_ldap_import(
         &self,
         domain: &Domain,
@@ -128,35 +151,42 @@ impl Administration {
         let directory = self.ldap_directory(&domain)?;
         self.check_all_nodes_know(NewerSetting::LdapPassword)
             .await?;
-        let listed = directory
+
+        let entries = directory
             .users()
             .await
             .map_err(AdministrationError::LdapFailed)?;
-        let (mut users, mut report) = (Vec::new(), Vec::new());
-        let mut known = self.inventory_of_accounts(&domain).await?;
-        for user in listed {
-            let addresses = self.addresses_in(&domain, user.addresses, &mut report);
+        let mut inventory = self.inventory_of_accounts(&domain).await?;
+
+        let mut users = Vec::new();
+        let mut report = Vec::new();
+        for entry in entries {
+            let addresses = self.addresses_in(&domain, entry.addresses, &mut report);
             for address in &addresses {
-                *known.owners.entry(address.clone()).or_default() += 1;
-                if let Some(id) = &user.id {
-                    known.entry_ids.insert(address.clone(), id.clone());
+                *inventory.user_counts.entry(address.clone()).or_default() += 1;
+                if let Some(id) = &entry.id {
+                    inventory.entry_ids.insert(address.clone(), id.clone());
                 }
             }
             users.push(addresses);
         }
         users.retain(|addresses| !addresses.is_empty());
+
         let checks = self.for_checks();
-        for some in users.chunks(MAX_CONCURRENT_READS) {
-            let plans = some
+        for batch in users.chunks(MAX_CONCURRENT_READS) {
+            let plans = batch
                 .iter()
-                .map(|user| checks.plan_user(user, &known, converts));
+                .map(|user| checks.plan_user(user, &inventory, converts));
             report.extend(try_join_all(plans).await?.concat());
         }
-        for (address, entry_id) in &known.accounts {
-            if entry_id.is_some() && !known.owners.contains_key(address) {
+
+        for (address, location) in &inventory.accounts {
+            if *location != PasswordLocation::Local && !inventory.user_counts.contains_key(address)
+            {
                 report.push((address.to_string(), Outcome::Missing));
             }
         }
+
         report.sort();
         report.dedup();
         Ok(report)
@@ -177,13 +207,14 @@ impl Administration {
     ) -> Vec<Address> {
         let mut addresses = Vec::new();
         for text in texts {
-            let own = text
+            let address_domain = text
                 .rsplit('@')
                 .next()
-                .and_then(|own| own.parse::<Domain>().ok());
-            if own.is_none_or(|own| own.canonical() != domain.canonical()) {
+                .and_then(|name| name.parse::<Domain>().ok());
+            if address_domain.is_none_or(|name| name.canonical() != domain.canonical()) {
                 continue;
             }
+
             match text.parse::<Address>() {
                 Ok(address) => addresses.push(self.directory.canonical(&address)),
                 Err(error) => report.push((
@@ -199,47 +230,66 @@ impl Administration {
         let read = |(address, id)| async move {
             let account = self.store.account(id).await?;
             Ok(account.map(|(_, credentials)| {
-                let entry_id = ldap_entry_id(&credentials.password_hash).map(str::to_owned);
-                (self.directory.canonical(&address), entry_id)
+                (
+                    self.directory.canonical(&address),
+                    PasswordLocation::of(&credentials),
+                )
             }))
         };
         let (_, accounts) = AccountWalk::new(domain).finish(&*self.store, read).await?;
-        let mut known = Inventory::default();
-        for (address, entry_id) in accounts.into_iter().flatten() {
-            known.accounts.insert(address.clone(), entry_id.clone());
-            known.accounts_by_entry.extend(entry_id.zip(Some(address)));
+
+        let mut inventory = Inventory::default();
+        for (address, location) in accounts.into_iter().flatten() {
+            if let PasswordLocation::LdapEntry(id) = &location {
+                inventory
+                    .accounts_by_entry
+                    .insert(id.clone(), address.clone());
+            }
+            inventory.accounts.insert(address, location);
         }
-        Ok(known)
+        Ok(inventory)
     }
 
-    /// A user gets one account: mail in a second one might never be fetched.
+    /// Plans the addresses of one user, who gets only one account: mail in a second account might
+    /// never be fetched.
     async fn plan_user(
         &self,
         addresses: &[Address],
-        known: &Inventory,
+        inventory: &Inventory,
         converts: bool,
     ) -> AdminResult<Vec<(String, Outcome)>> {
-        let existing = addresses
+        use PasswordLocation::{LdapEntry, LdapWithoutId, Local};
+
+        let main_address = addresses
             .iter()
-            .find(|one| known.accounts.contains_key(one));
-        let (main, mut report) = (existing.unwrap_or(&addresses[0]), Vec::new());
+            .find(|address| inventory.accounts.contains_key(address))
+            .unwrap_or(&addresses[0]);
+
+        let mut report = Vec::new();
         for address in addresses {
-            let listed = known.entry_ids.get(address);
-            let done = match known.accounts.get(address) {
-                Some(None) if !converts => Ok(Outcome::Local),
-                None => self.plan_new_account(address, main, known).await,
-                Some(_) if known.owners[address] > 1 => Ok(ambiguous()),
-                Some(Some(id)) if listed.is_none_or(|it| it == id) => Ok(Outcome::Unchanged),
-                Some(Some(id)) if !id.is_empty() => Ok(reassigned()),
-                Some(Some(_)) if !converts => Ok(Outcome::Unchanged),
-                Some(_) => self
+            let current_id = inventory.entry_ids.get(address);
+            let plan = match inventory.accounts.get(address) {
+                None => {
+                    self.plan_new_account(address, main_address, inventory)
+                        .await
+                }
+                Some(Local) if !converts => Ok(Outcome::Local),
+                Some(_) if inventory.user_counts[address] > 1 => Ok(ambiguous()),
+                Some(LdapEntry(stored_id)) => match current_id {
+                    Some(id) if id != stored_id => Ok(reassigned()),
+                    _ => Ok(Outcome::Unchanged),
+                },
+                Some(LdapWithoutId) if current_id.is_none() || !converts => Ok(Outcome::Unchanged),
+                Some(Local | LdapWithoutId) => self
                     .convertible_account(address)
                     .await
                     .map(|_| Outcome::Converted),
             };
-            let outcome = match done {
+
+            let outcome = match plan {
+                Ok(outcome) => outcome,
                 Err(error @ AdministrationError::Store(_)) => return Err(error),
-                done => done.unwrap_or_else(|error| Outcome::Failed(error.to_string())),
+                Err(error) => Outcome::Failed(error.to_string()),
             };
             report.push((address.to_string(), outcome));
         }
@@ -249,24 +299,31 @@ impl Administration {
     async fn plan_new_account(
         &self,
         address: &Address,
-        main: &Address,
-        known: &Inventory,
+        main_address: &Address,
+        inventory: &Inventory,
     ) -> AdminResult<Outcome> {
         let reason = match self.directory.entry(address).await? {
             Some((_, AddressEntry::Account { .. })) => "it was created meanwhile".to_owned(),
             Some((_, AddressEntry::Alias { .. })) => "it is an alias".to_owned(),
             Some((_, AddressEntry::Removed { .. })) => "it was removed here".to_owned(),
-            None if address != main => format!("its user also has {main}; add it as an alias"),
-            None if known.owners[address] > 1 => return Ok(ambiguous()),
+            None if address != main_address => {
+                format!("its user also has {main_address}; add it as an alias")
+            }
+            None if inventory.user_counts[address] > 1 => return Ok(ambiguous()),
             None => {
-                let entry_id = known.entry_ids.get(address);
-                if let Some(old) = entry_id.and_then(|id| known.accounts_by_entry.get(id)) {
-                    return Ok(Outcome::Failed(if known.owners.contains_key(old) {
-                        format!("its user had the account {old}; first decide who keeps that one")
-                    } else {
-                        format!("its user has the account {old}; rename that one")
-                    }));
+                let entry_id = inventory.entry_ids.get(address);
+                if let Some(old) = entry_id.and_then(|id| inventory.accounts_by_entry.get(id)) {
+                    return Ok(Outcome::Failed(
+                        if inventory.user_counts.contains_key(old) {
+                            format!(
+                                "its user had the account {old}; first decide who keeps that one"
+                            )
+                        } else {
+                            format!("its user has the account {old}; rename that one")
+                        },
+                    ));
                 }
+
                 let password = NewPassword::Hash(marker(entry_id));
                 self.check_account(&AccountRequest::new(address.clone(), password))
                     .await?;
@@ -277,11 +334,13 @@ impl Administration {
     }
 }
 
+/// The text that an account with a password in LDAP stores in place of a hash.
 fn marker(entry_id: Option<&String>) -> String {
     [LDAP_MARKER, entry_id.map_or("", String::as_str)].concat()
 }
 
-/// Only a person can tell a successor from the same user in a new entry.
+/// The outcome for an address that now belongs to another entry. Only an administrator can tell
+/// whether that is a successor, or the same user in a new entry.
 fn reassigned() -> Outcome {
     let reason = "another entry has this address now, and can read its mail; confirm that with \
                   `account password --ldap`, or rename or remove the account";

@@ -17,7 +17,7 @@ const MAX_CONCURRENT_CHECKS: usize = 16;
 /// The time between two tries of a server that has failed.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// After so many intervals all servers are tried: a standby must not fail unnoticed.
+/// Working servers are probed once in this many intervals: a standby must not fail unnoticed.
 const INTERVALS_PER_ROUND: u32 = 120;
 
 /// A directory, and the domains whose passwords it has.
@@ -38,22 +38,22 @@ pub(crate) struct LdapDirectory {
 }
 
 struct WatchedServer {
-    server: Arc<dyn LdapServer>,
+    client: Arc<dyn LdapServer>,
     has_failed: AtomicBool,
-    /// When it last accepted the password of a user.
+    /// When the server last accepted the password of a user.
     last_success: Mutex<Moment>,
 }
 
 impl LdapDirectory {
     pub(super) fn new(options: &LdapOptions, metrics: &Arc<Metrics>) -> Self {
-        let watched = |server| WatchedServer {
-            server,
+        let watch = |client| WatchedServer {
+            client,
             has_failed: AtomicBool::new(false),
             last_success: Mutex::default(),
         };
         Self {
             domains: options.domains.iter().map(Domain::canonical).collect(),
-            servers: options.servers.iter().cloned().map(watched).collect(),
+            servers: options.servers.iter().cloned().map(watch).collect(),
             permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
             metrics: metrics.clone(),
         }
@@ -68,13 +68,13 @@ impl LdapDirectory {
         self.servers.iter().all(WatchedServer::has_failed)
     }
 
-    /// The first answer of a server about an address.
+    /// Looks up an address, without a password, on the first server that answers.
     pub(crate) async fn find(&self, address: &Address) -> LdapResult<LdapAnswer> {
         self.check(address, None, Moment::default()).await.0
     }
 
-    /// The first answer of a server, and when that one last accepted a password. Only one gets the
-    /// password: each would count a wrong one.
+    /// Asks the servers in turn. Returns the first answer, and when its server last accepted a
+    /// password. At most one server receives the password, since each would count a wrong one.
     pub(super) async fn check(
         &self,
         address: &Address,
@@ -82,23 +82,25 @@ impl LdapDirectory {
         now: Moment,
     ) -> (LdapResult<LdapAnswer>, Moment) {
         let mut errors = Vec::new();
-        for one in self.working_first() {
-            let answer = match self.check_at(one, address, password).await {
+        for server in self.working_first() {
+            let answer = match self.check_at(server, address, password).await {
                 Ok(answer) => Ok(answer),
-                Err(error @ LdapError::Entry(_)) => Err(LdapError::Entry(one.named(&error))),
+                Err(error @ LdapError::Entry(_)) => Err(LdapError::Entry(server.describe(&error))),
                 Err(error @ LdapError::Unanswered(_)) => {
-                    Err(LdapError::Unanswered(one.named(&error)))
+                    Err(LdapError::Unanswered(server.describe(&error)))
                 }
                 Err(error @ LdapError::Server(_)) => {
-                    errors.push(one.named(&error));
+                    errors.push(server.describe(&error));
                     continue;
                 }
             };
+
             if password.is_some() && matches!(answer, Ok(LdapAnswer::Found(_))) {
-                *one.last_success.lock() = now;
+                *server.last_success.lock() = now;
             }
-            return (answer, *one.last_success.lock());
+            return (answer, *server.last_success.lock());
         }
+
         (Err(LdapError::Server(errors.join("; "))), Moment::default())
     }
 
@@ -109,10 +111,10 @@ impl LdapDirectory {
         password: Option<&Secret>,
     ) -> Vec<(String, LdapResult<LdapAnswer>)> {
         let mut answers = Vec::new();
-        for one in &self.servers {
-            let answer = self.check_at(one, address, password).await;
+        for server in &self.servers {
+            let answer = self.check_at(server, address, password).await;
             let is_last = password.is_some() && matches!(answer, Ok(LdapAnswer::Refused(_)));
-            answers.push((one.server.url().to_owned(), answer));
+            answers.push((server.client.url().to_owned(), answer));
             if is_last {
                 break;
             }
@@ -120,28 +122,30 @@ impl LdapDirectory {
         answers
     }
 
-    /// The first complete list. A server that limits lists still works for logins.
+    /// All users, from the first server that lists them completely. An error does not mark a server
+    /// as failed: one with a size limit for searches still works for logins.
     pub(crate) async fn users(&self) -> Result<Vec<LdapUser>, String> {
         let mut errors = Vec::new();
-        for one in self.working_first() {
-            match one.server.users().await {
+        for server in self.working_first() {
+            match server.client.users().await {
                 Ok(users) => return Ok(users),
-                Err(error) => errors.push(one.named(&error)),
+                Err(error) => errors.push(server.describe(&error)),
             }
         }
         Err(errors.join("; "))
     }
 
-    /// Finds out which servers work, so that no login waits for that.
+    /// Probes the servers in the background, so that logins need not find out which ones work.
     pub(crate) async fn watch(self: Arc<Self>, clock: Arc<dyn Clock>) {
         let Some((domain, name)) = self.domains.first().zip("postmaster".parse().ok()) else {
             return;
         };
-        let anybody = Address::new(name, domain.clone());
+        let probe_address = Address::new(name, domain.clone());
+
         for interval in (0..INTERVALS_PER_ROUND).cycle() {
-            for one in &self.servers {
-                if interval == 0 || one.has_failed() {
-                    let _ = self.check_at(one, &anybody, None).await;
+            for server in &self.servers {
+                if interval == 0 || server.has_failed() {
+                    let _ = self.check_at(server, &probe_address, None).await;
                 }
             }
             clock.sleep(PROBE_INTERVAL).await;
@@ -149,27 +153,32 @@ impl LdapDirectory {
     }
 
     fn working_first(&self) -> Vec<&WatchedServer> {
-        let mut all = Vec::from_iter(&self.servers);
-        all.sort_by_cached_key(|one| one.has_failed());
-        all
+        let mut servers = Vec::from_iter(&self.servers);
+        servers.sort_by_cached_key(|server| server.has_failed());
+        servers
     }
 
+    /// Asks one server, and records in the status whether it works.
     async fn check_at(
         &self,
-        one: &WatchedServer,
+        server: &WatchedServer,
         address: &Address,
         password: Option<&Secret>,
     ) -> LdapResult<LdapAnswer> {
-        let answer = one.server.check(address, password).await;
+        let answer = server.client.check(address, password).await;
+
         let failure = match &answer {
             Err(LdapError::Server(reason) | LdapError::Unanswered(reason)) => Some(reason.clone()),
             Ok(_) | Err(LdapError::Entry(_)) => None,
         };
-        one.has_failed.store(failure.is_some(), Ordering::Relaxed);
-        // Two directories may be on one server.
+        server
+            .has_failed
+            .store(failure.is_some(), Ordering::Relaxed);
+        // The name includes a domain, since two directories may be on one server.
         let domain = self.domains.first().unwrap_or(address.domain());
-        let part = format!("The LDAP server {} of {domain}", one.server.url());
+        let part = format!("The LDAP server {} of {domain}", server.client.url());
         self.metrics.failing_parts.set(&part, failure);
+
         answer
     }
 }
@@ -179,7 +188,7 @@ impl WatchedServer {
         self.has_failed.load(Ordering::Relaxed)
     }
 
-    fn named(&self, error: &LdapError) -> String {
-        format!("{}: {error}", self.server.url())
+    fn describe(&self, error: &LdapError) -> String {
+        format!("{}: {error}", self.client.url())
     }
 }

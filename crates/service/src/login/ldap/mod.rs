@@ -1,8 +1,8 @@
 //! Checks passwords in LDAP or Active Directory. Accounts stay in the store, so receiving mail
-//! never depends on it. Nothing that is derived from these passwords leaves the process.
+//! never depends on LDAP. No hash or digest of these passwords leaves the process.
 
+mod cache;
 mod directory;
-mod history;
 mod server;
 
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use cassmail_telemetry::Metrics;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
+use cache::{CacheKey, LoginCache, MAX_GUESSES};
 pub(crate) use directory::LdapDirectory;
 pub use directory::LdapOptions;
-use history::{History, MAX_GUESSES, Question};
 pub use server::{
     LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, LdapUser, WRONG_PASSWORD,
 };
@@ -24,10 +24,10 @@ use super::throttle::{Attempt, ThrottleKey, Throttled, ThrottledName};
 use super::turns::Turns;
 use super::{LoginFailure, LoginOptions};
 
-/// Maximum time that a login waits for others, before its own check begins.
+/// Maximum time that a login waits for other logins, before its own check begins.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A login whose password is a matter of LDAP.
+/// A login that LDAP has to decide.
 pub(super) struct LdapLogin<'a> {
     pub(super) attempt: Attempt,
     /// The account's own address, which may differ from what the client has typed.
@@ -37,15 +37,16 @@ pub(super) struct LdapLogin<'a> {
     pub(super) password: Option<&'a Secret>,
 }
 
-/// The directories of this node, with what they have answered.
+/// The directories of this node, with their cached answers.
 pub(crate) struct Ldap {
     pub(crate) directories: Vec<Arc<LdapDirectory>>,
-    key: [u8; 32],
-    accounts: Mutex<LruMap<ThrottledName, History>>,
+    /// The random key for the digests in the caches.
+    digest_key: [u8; 32],
+    accounts: Mutex<LruMap<ThrottledName, LoginCache>>,
     /// Separate from the accounts, so that made-up names do not displace them.
-    unknown_names: Mutex<LruMap<ThrottledName, History>>,
-    /// One question at a time for each account: equal ones share an answer, and no guess overtakes
-    /// the count.
+    unknown_names: Mutex<LruMap<ThrottledName, LoginCache>>,
+    /// One check at a time for each account: equal logins share an answer, and concurrent guesses
+    /// cannot exceed the limit.
     turns: Turns<ThrottledName>,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
@@ -57,21 +58,22 @@ impl Ldap {
         clock: Arc<dyn Clock>,
         metrics: &Arc<Metrics>,
     ) -> Result<Self, getrandom::Error> {
-        let mut key = [0; 32];
+        let mut digest_key = [0; 32];
         if !options.ldap.is_empty() {
-            getrandom::fill(&mut key)?;
+            getrandom::fill(&mut digest_key)?;
         }
-        // Such a map is sure to keep only half of its capacity.
-        let histories = || Mutex::new(LruMap::with_capacity(2 * options.throttle.capacity));
+
+        // An `LruMap` is only guaranteed to keep half of its capacity.
+        let new_caches = || Mutex::new(LruMap::with_capacity(2 * options.throttle.capacity));
         Ok(Self {
             directories: options
                 .ldap
                 .iter()
-                .map(|one| Arc::new(LdapDirectory::new(one, metrics)))
+                .map(|directory| Arc::new(LdapDirectory::new(directory, metrics)))
                 .collect(),
-            key,
-            accounts: histories(),
-            unknown_names: histories(),
+            digest_key,
+            accounts: new_caches(),
+            unknown_names: new_caches(),
             turns: Turns::new(1),
             clock,
             metrics: metrics.clone(),
@@ -82,19 +84,22 @@ impl Ldap {
     pub(crate) fn directory(&self, domain: &Domain) -> Option<&LdapDirectory> {
         self.directories
             .iter()
-            .find(|one| one.has(domain))
+            .find(|directory| directory.has(domain))
             .map(Arc::as_ref)
     }
 
-    /// Whether the directory allows this login, or has within the last five minutes.
+    /// Succeeds if the directory accepts this login, or has accepted it in the last five minutes.
     pub(super) async fn check(&self, login: &LdapLogin<'_>) -> Result<(), LoginFailure> {
-        let (directory, name) = (self.directory_for(login)?, login.attempt.name);
-        let question = self.question(login);
-        let recall = || self.with(name, |history| history.recall(question, self.clock.now()));
-        if let Some(known) = recall() {
-            return known;
+        let directory = self.directory_for(login)?;
+        let name = login.attempt.name;
+        let key = self.cache_key(login);
+
+        let lookup = || self.with_cache(name, |cache| cache.lookup(key, self.clock.now()));
+        if let Some(result) = lookup() {
+            return result;
         }
-        let queued = async {
+
+        let wait_for_turn = async {
             (
                 self.turns.wait(&name).await,
                 directory.permits.acquire().await,
@@ -102,55 +107,62 @@ impl Ldap {
         };
         let _turn = tokio::select! {
             biased;
-            turn = queued => turn,
+            turn = wait_for_turn => turn,
             () = self.clock.sleep(QUEUE_TIMEOUT) => {
                 return Err(LoginFailure::Ldap("too many logins wait for LDAP".to_owned()));
             }
         };
-        if let Some(known) = recall() {
-            return known;
+        // An earlier login in the queue may have filled the cache.
+        if let Some(result) = lookup() {
+            return result;
         }
+
         let asked_at = self.clock.now();
-        let before = self.with(name, |history| history.begin(question, asked_at));
+        let previous_guesses = self.with_cache(name, |cache| cache.count_guess(key, asked_at));
         let (answer, last_success) = directory
             .check(login.address, login.password, asked_at)
             .await;
-        self.with(name, |history| match answer {
+
+        self.with_cache(name, |cache| match answer {
             Ok(LdapAnswer::Found(_)) => {
-                history.take_back(before);
-                history.accept(question, asked_at);
+                cache.restore_guesses(previous_guesses);
+                cache.accept(key, asked_at);
                 Ok(())
             }
             Ok(LdapAnswer::Refused(reason)) => {
-                history.refuse(question, reason, asked_at);
+                cache.refuse(key, reason, asked_at);
                 Err(LoginFailure::Wrong(reason))
             }
             Err(LdapError::Unanswered(error)) => {
-                history.note_silence(question, last_success, asked_at);
+                cache.note_unanswered(key, last_success, asked_at);
                 Err(LoginFailure::Ldap(error))
             }
             Err(LdapError::Server(error) | LdapError::Entry(error)) => {
-                history.take_back(before);
+                cache.restore_guesses(previous_guesses);
                 Err(LoginFailure::Ldap(error))
             }
         })
     }
 
-    /// For a name that cannot log in: fails temporarily whenever a wrong password of a user would,
-    /// so that replies do not show who has an account. LDAP is not asked.
+    /// Imitates [`Self::check`] for a name that cannot log in, without asking LDAP. Fails
+    /// temporarily whenever a user's wrong password would, so that replies do not reveal who has an
+    /// account.
     pub(super) fn imitate(&self, login: &LdapLogin<'_>) -> Result<(), LoginFailure> {
-        let (directory, question) = (self.directory_for(login)?, self.question(login));
-        let (mut names, now) = (self.unknown_names.lock(), self.clock.now());
-        let history = names.entry(&login.attempt.name);
-        match history.recall(question, now) {
+        let directory = self.directory_for(login)?;
+        let key = self.cache_key(login);
+
+        let mut names = self.unknown_names.lock();
+        let now = self.clock.now();
+        let cache = names.entry(&login.attempt.name);
+        match cache.lookup(key, now) {
             Some(Err(failure @ LoginFailure::TooMany(_))) => Err(failure),
             Some(_) => Ok(()),
             None if directory.is_down() => {
                 Err(LoginFailure::Ldap("no LDAP server works".to_owned()))
             }
             None => {
-                history.begin(question, now);
-                history.refuse(question, WRONG_PASSWORD, now);
+                cache.count_guess(key, now);
+                cache.refuse(key, WRONG_PASSWORD, now);
                 Ok(())
             }
         }
@@ -161,15 +173,16 @@ impl Ldap {
         self.accounts
             .lock()
             .peek(&name)
-            .is_some_and(|one| one.knows_password(self.clock.now()))
+            .is_some_and(|cache| cache.knows_password(self.clock.now()))
     }
 
-    /// The accounts for which no passwords of strangers are passed on.
+    /// The accounts that have reached the limit for guesses of strangers.
     pub(super) fn blocked(&self) -> Vec<Throttled> {
-        let (mut blocked, now) = (Vec::new(), self.clock.now());
-        for (name, history) in self.accounts.lock().iter() {
-            if let (ThrottledName::Account(id), Some(blocked_for)) =
-                (name, history.blocked_for(now))
+        let now = self.clock.now();
+        let mut blocked = Vec::new();
+        for (name, cache) in self.accounts.lock().iter() {
+            if let ThrottledName::Account(id) = name
+                && let Some(blocked_for) = cache.blocked_for(now)
             {
                 blocked.push(Throttled {
                     key: ThrottleKey::Account(*id),
@@ -187,9 +200,10 @@ impl Ldap {
         self.accounts
             .lock()
             .peek_mut(&ThrottledName::Account(account))
-            .is_some_and(History::unblock)
+            .is_some_and(LoginCache::unblock)
     }
 
+    /// The directory for a login. If none is configured, the status reports that, too.
     fn directory_for(&self, login: &LdapLogin<'_>) -> Result<&LdapDirectory, LoginFailure> {
         let domain = login.address.domain();
         self.directory(domain).ok_or_else(|| {
@@ -201,19 +215,19 @@ impl Ldap {
         })
     }
 
-    fn question(&self, login: &LdapLogin<'_>) -> Question {
+    fn cache_key(&self, login: &LdapLogin<'_>) -> CacheKey {
         let account = format!("{} {}\n", login.session_epoch, login.address);
-        let digest = Sha256::new_with_prefix(self.key)
+        let digest = Sha256::new_with_prefix(self.digest_key)
             .chain_update(account)
             .chain_update(login.password.map_or("", Secret::expose));
-        Question {
+        CacheKey {
             digest: digest.finalize().into(),
             has_password: login.password.is_some(),
             is_from_stranger: login.attempt.is_from_stranger(),
         }
     }
 
-    fn with<T>(&self, name: ThrottledName, step: impl FnOnce(&mut History) -> T) -> T {
+    fn with_cache<T>(&self, name: ThrottledName, step: impl FnOnce(&mut LoginCache) -> T) -> T {
         step(self.accounts.lock().entry(&name))
     }
 }

@@ -1,4 +1,4 @@
-//! What is asked of one LDAP server. `cassmail-ldap` implements it.
+//! The interface to one LDAP server, which `cassmail-ldap` implements.
 
 use std::fmt::Debug;
 
@@ -11,11 +11,11 @@ pub const WRONG_PASSWORD: &str = "wrong password";
 /// The entry of a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LdapUser {
-    /// Its DN, for messages.
+    /// The DN, made printable for messages.
     pub dn: String,
-    /// Hexadecimal digits that stay when its name or address changes, if the server shows any.
+    /// `objectGUID` or `entryUUID`, in hex; `None` if the server returns neither.
     pub id: Option<String>,
-    /// Its addresses, as they are written.
+    /// The values of the address attribute, which need not be valid addresses.
     pub addresses: Vec<String>,
 }
 
@@ -28,29 +28,29 @@ pub enum LdapAnswer {
     Refused(&'static str),
 }
 
-/// Why there is no answer. That says nothing about a password.
+/// Why a request has failed. No error says whether the password is right.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum LdapError {
-    /// The server is of no use now; another one may be.
+    /// This server is unreachable or has failed; another server may work.
     #[error("{0}")]
     Server(String),
-    /// The same, but the server has got the password, and may have counted it as a wrong one.
+    /// The server has failed after the password was sent, and may have counted it as wrong.
     #[error("{0}")]
     Unanswered(String),
-    /// Something is wrong with one user, as it would be on each server.
+    /// The entry of a user is unusable or ambiguous; other servers would say the same.
     #[error("{0}")]
     Entry(String),
 }
 
-/// The result of a question.
+/// The result of a request.
 pub type LdapResult<T> = Result<T, LdapError>;
 
-/// A question. It has a timeout, and may be dropped at any point.
+/// A pending request. It has a timeout, and may be dropped at any point.
 pub type LdapFuture<'a, T> = BoxFuture<'a, LdapResult<T>>;
 
 /// One server of a directory.
 pub trait LdapServer: Debug + Send + Sync {
-    /// Its URL, as it is configured.
+    /// The server's URL, as it is configured.
     fn url(&self) -> &str;
 
     /// Finds the user with this address, and checks the password if there is one.
@@ -60,7 +60,7 @@ pub trait LdapServer: Debug + Send + Sync {
         password: Option<&'a Secret>,
     ) -> LdapFuture<'a, LdapAnswer>;
 
-    /// Each user who may log in. The list is complete. An address of several entries is there for
-    /// each, also for a disabled one.
+    /// Lists all users who may log in, or fails; the list is never partial. If such a user shares
+    /// an address with other entries, even disabled ones, each of them is listed with it.
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>>;
 }

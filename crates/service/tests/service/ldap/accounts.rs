@@ -21,6 +21,7 @@ pub(super) async fn import(admin: &Administration, converts: bool) -> String {
         .plan_ldap_import(address(BOB).domain(), converts)
         .await
         .unwrap();
+
     for (user, outcome) in &report {
         match outcome {
             LdapImportOutcome::Created(marker) => {
@@ -31,6 +32,7 @@ pub(super) async fn import(admin: &Administration, converts: bool) -> String {
             _ => {}
         }
     }
+
     let lines = report.iter().map(|(address, outcome)| {
         let line = format!("{address} {outcome:?}").replace("@here.example", "");
         line.split('(').next().unwrap().to_owned()
@@ -50,6 +52,7 @@ async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
         .remove_account(&address("dave@here.example"))
         .await
         .unwrap();
+
     clinic.users.lock().remove(ANN);
     for user in [
         "carol@", "dave@", "team@", "Eve@ e@", "twin@", "TWIN@", "<x@",
@@ -57,6 +60,7 @@ async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
         clinic.put_user(&user.replace('@', "@here.example"), "new");
     }
     clinic.put_user("zoe@also.example", "new");
+
     let expected = "<x Failed, ann Missing, bob Unchanged, carol Local, dave Skipped, e Skipped, \
                     eve Created, team Skipped, twin Failed";
     assert_eq!(import(admin, false).await, expected);
@@ -64,6 +68,7 @@ async fn an_import_gives_each_new_user_one_account_and_takes_nothing_away() {
         import(admin, false).await,
         expected.replace("Created", "Unchanged")
     );
+
     assert_eq!(clinic.log_in("carol", PASSWORD).await, "in");
     clinic
         .node
@@ -82,11 +87,13 @@ async fn a_user_whose_address_has_changed_gets_no_second_account() {
     admin.use_ldap_password(&address(carol)).await.unwrap();
     clinic.put_user(eve, "of eve");
     import(admin, false).await;
+
     for old in [BOB, carol, eve] {
         let new = old.replace('@', ".new@");
         let password = clinic.users.lock().remove(old).unwrap();
         clinic.put_user(&new, &password);
         assert!(import(admin, false).await.contains(".new Failed"), "{old}");
+
         admin
             .rename_account(&address(old), &address(&new))
             .await
@@ -94,7 +101,7 @@ async fn a_user_whose_address_has_changed_gets_no_second_account() {
         assert_eq!(clinic.log_in(&new, &password).await, "in");
         let report = import(admin, false).await;
         assert!(
-            report.split(", ").all(|one| one.ends_with("Unchanged")),
+            report.split(", ").all(|line| line.ends_with("Unchanged")),
             "{report}"
         );
     }
@@ -106,10 +113,12 @@ async fn an_address_that_goes_to_another_entry_is_reported_until_that_is_confirm
     let admin = &clinic.node.administration;
     clinic.put_user(BOB, "of his successor");
     clinic.put_user("robert@here.example", "of bob");
+
     for converts in [false, true] {
         let report = import(admin, converts).await;
         assert_eq!(report, "ann Unchanged, bob Failed, robert Failed");
     }
+
     admin.use_ldap_password(&address(BOB)).await.unwrap();
     let report = import(admin, false).await;
     assert_eq!(report, "ann Unchanged, bob Unchanged, robert Created");
@@ -121,6 +130,7 @@ async fn a_conversion_adds_the_id_that_an_account_lacks() {
     let admin = &clinic.node.administration;
     clinic.put_user("eve@here.example", "without an ID");
     import(admin, false).await;
+
     clinic.put_user("eve@here.example", "of eve");
     assert!(import(admin, false).await.ends_with("eve Unchanged"));
     assert!(import(admin, true).await.ends_with("eve Converted"));
@@ -138,7 +148,9 @@ async fn an_import_respects_the_cap() {
     admin.set_caps(address(BOB).domain(), caps).await.unwrap();
     clinic.put_user("eve@here.example", "new");
     clinic.put_user("fay@here.example", "new");
+
     let report = import(admin, false).await;
+
     assert!(
         report.contains("Created") && report.contains("Failed"),
         "{report}"
@@ -149,42 +161,50 @@ async fn an_import_respects_the_cap() {
 async fn without_a_complete_list_nobody_is_reported_as_missing() {
     let clinic = Clinic::build().await;
     let admin = &clinic.node.administration;
+
     clinic.servers[0].set_down(true);
     assert_eq!(import(admin, false).await, "ann Unchanged, bob Unchanged");
+
     clinic.set_down(true);
-    let failed = admin.plan_ldap_import(address(BOB).domain(), false).await;
-    assert!(matches!(failed, Err(AdministrationError::LdapFailed(_))));
+    let result = admin.plan_ldap_import(address(BOB).domain(), false).await;
+    assert!(matches!(result, Err(AdministrationError::LdapFailed(_))));
 }
 
 #[tokio::test]
 async fn an_account_has_a_local_password_or_that_in_ldap() {
     let clinic = Clinic::build().await;
-    let (admin, bob) = (&clinic.node.administration, address(BOB));
+    let admin = &clinic.node.administration;
+    let bob = address(BOB);
     let local = Secret::new("local".to_owned());
-    let both = async || {
+    let try_both_passwords = async || {
         [
             clinic.log_in(BOB, "local").await,
             clinic.log_in(BOB, "of bob").await,
         ]
     };
+
     assert!(
         admin
             .set_password(&bob, NewPassword::Clear(local.clone()))
             .await
             .is_err()
     );
-    assert_eq!(both().await, ["wrong", "in"]);
+    assert_eq!(try_both_passwords().await, ["wrong", "in"]);
+
     admin.use_local_password(&bob, local).await.unwrap();
-    assert_eq!(both().await, ["in", "wrong"]);
+    assert_eq!(try_both_passwords().await, ["in", "wrong"]);
+
     admin.use_ldap_password(&bob).await.unwrap();
-    assert_eq!(both().await, ["wrong", "in"]);
+    assert_eq!(try_both_passwords().await, ["wrong", "in"]);
 }
 
 #[tokio::test]
 async fn a_renamed_account_is_searched_at_its_new_address() {
     let clinic = Clinic::build().await;
-    let (admin, robert) = (&clinic.node.administration, "robert@here.example");
+    let admin = &clinic.node.administration;
+    let robert = "robert@here.example";
     assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+
     admin
         .rename_account(&address(BOB), &address(robert))
         .await
@@ -192,26 +212,30 @@ async fn a_renamed_account_is_searched_at_its_new_address() {
     clinic.put_user(robert, "of robert");
     assert_eq!(clinic.log_in(BOB, "of bob").await, "wrong");
     assert_eq!(clinic.log_in(BOB, "of robert").await, "in");
-    let renamed = admin
+
+    let result = admin
         .rename_domain(address(BOB).domain(), "new.example".parse().unwrap())
         .await;
-    assert!(matches!(renamed, Err(AdministrationError::OtherLdap(..))));
-    let renamed = admin
+    assert!(matches!(result, Err(AdministrationError::OtherLdap(..))));
+
+    let result = admin
         .rename_account(&address(ANN), &address("ann@also.example"))
         .await;
-    assert!(matches!(renamed, Err(AdministrationError::OtherLdap(..))));
+    assert!(matches!(result, Err(AdministrationError::OtherLdap(..))));
 }
 
 #[tokio::test]
 async fn an_account_that_ldap_does_not_know_keeps_its_password() {
     let clinic = Clinic::build().await;
-    let switched = clinic
+
+    let result = clinic
         .node
         .administration
         .use_ldap_password(&address("carol@here.example"))
         .await;
+
     assert!(matches!(
-        switched,
+        result,
         Err(AdministrationError::NotConvertible(..))
     ));
 }
@@ -234,17 +258,18 @@ impl OldServers for OldProvider {
 
 #[tokio::test]
 async fn an_old_provider_gets_no_password_of_ldap_and_a_move_keeps_its_own() {
-    let (clinic, provider) = (Clinic::build().await, Arc::new(OldProvider::default()));
-    let (node, carol) = (&clinic.node, "carol@here.example");
+    let clinic = Clinic::build().await;
+    let node = &clinic.node;
+    let carol = "carol@here.example";
+    let provider = Arc::new(OldProvider::default());
     node.old_mailboxes.connect_with(provider.clone());
-    let (domain, url) = (
-        address(BOB).domain().clone(),
-        "pop3s://old.example".parse().ok(),
-    );
+    let domain = address(BOB).domain().clone();
+    let url = "pop3s://old.example".parse().ok();
     node.administration
         .set_old_server(domain, url)
         .await
         .unwrap();
+
     for (user, password, logins) in [(BOB, "of bob", 0), (carol, PASSWORD, 1)] {
         let id = node
             .directory
@@ -256,11 +281,13 @@ async fn an_old_provider_gets_no_password_of_ldap_and_a_move_keeps_its_own() {
             .change_profile(id, Profile::HAS_OLD_MAILBOX.set(true))
             .await
             .unwrap();
+
         node.pop3(format!("USER {user}\r\nPASS {password}\r\n").as_bytes())
             .await;
         let_others_work().await;
         assert_eq!(provider.0.load(Ordering::Relaxed), logins);
     }
+
     clinic.put_user(carol, "of carol");
     assert!(
         import(&node.administration, true)

@@ -23,10 +23,14 @@ async fn guess_at_once(clinic: &Clinic) {
 #[tokio::test]
 async fn the_owner_logs_in_while_a_stranger_guesses_also_after_a_restart() {
     let mut clinic = Clinic::build().await;
-    let app = clinic.app_password(LoginService::Pop3).await;
+    let app_password = clinic.app_password(LoginService::Pop3).await;
+
     for _ in 0..2 {
         guess_at_once(&clinic).await;
-        assert_eq!(clinic.log_in_from([192, 0, 2, 1], BOB, &app).await, "in");
+        assert_eq!(
+            clinic.log_in_from([192, 0, 2, 1], BOB, &app_password).await,
+            "in"
+        );
         assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
         clinic.node.advance(10 * MINUTE);
         assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
@@ -37,11 +41,14 @@ async fn the_owner_logs_in_while_a_stranger_guesses_also_after_a_restart() {
 #[tokio::test]
 async fn the_limit_is_listed_and_can_be_lifted() {
     let clinic = Clinic::build().await;
-    let (status, bob) = (&clinic.node.live_status, address(BOB));
+    let status = &clinic.node.live_status;
+    let bob = address(BOB);
+
     guess_at_once(&clinic).await;
     clinic.put_user(BOB, "a");
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "wrong");
     assert_eq!(status.blocked_accounts().await.unwrap(), [address(BOB)]);
+
     assert!(status.unblock_account(&bob).await.unwrap());
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "in");
 }
@@ -63,6 +70,7 @@ async fn a_phone_with_an_old_password_is_rarely_passed_on_and_can_get_the_new_on
             assert_eq!(clinic.log_in_from(source, BOB, "old").await, "wrong");
             clinic.node.advance(MINUTE);
         }
+
         assert_eq!(clinic.servers[0].checks(), checks);
         assert_eq!(clinic.log_in_from(source, BOB, "of bob").await, "in");
     }
@@ -74,9 +82,11 @@ async fn a_remembered_password_cannot_be_guessed_without_a_limit() {
         let clinic = Clinic::build().await;
         assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
         clinic.set_down(is_down);
+
         for guess in 0..100 {
             clinic.log_in_from(STRANGER, BOB, &guess.to_string()).await;
         }
+
         assert_eq!(
             clinic.log_in_from(STRANGER, BOB, "of bob").await,
             "too many"
@@ -90,10 +100,12 @@ async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
     for server in &clinic.servers {
         *server.error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
     }
+
     for password in ["of bob", "of bob", "a", "b", "c", "d"] {
         assert_ne!(clinic.log_in_from(HOTEL, BOB, password).await, "wrong");
     }
     assert_eq!(clinic.servers[0].checks() + clinic.servers[1].checks(), 3);
+
     clinic.set_down(false);
     clinic.node.advance(MINUTE);
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
@@ -101,14 +113,13 @@ async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
 
 #[tokio::test]
 async fn an_old_password_without_an_answer_is_rarely_sent_if_others_get_one() {
-    for (others_log_in, sent, afterwards) in [(true, 3, "later"), (false, 30, "in")] {
+    for (others_log_in, expected_checks, final_reply) in [(true, 3, "later"), (false, 30, "in")] {
         let clinic = Clinic::build().await;
         assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
         clinic.node.advance(5 * MINUTE);
-        let (checks, mut count) = (
-            || clinic.servers[0].checks() + clinic.servers[1].checks(),
-            0,
-        );
+
+        let checks = || clinic.servers[0].checks() + clinic.servers[1].checks();
+        let mut count = 0;
         for _ in 0..30 {
             for server in &clinic.servers {
                 *server.error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
@@ -116,14 +127,16 @@ async fn an_old_password_without_an_answer_is_rarely_sent_if_others_get_one() {
             let before = checks();
             assert_eq!(clinic.log_in(BOB, "of bob").await, "later");
             count += checks() - before;
+
             clinic.set_down(false);
             clinic.node.advance(MINUTE);
             if others_log_in {
                 assert_eq!(clinic.log_in(ANN, "of ann").await, "in");
             }
         }
-        assert_eq!(count, sent);
-        assert_eq!(clinic.log_in(BOB, "of bob").await, afterwards);
+
+        assert_eq!(count, expected_checks);
+        assert_eq!(clinic.log_in(BOB, "of bob").await, final_reply);
     }
 }
 
@@ -135,20 +148,27 @@ async fn a_user_who_was_not_found_logs_in_five_minutes_after_that_is_repaired() 
         assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "wrong");
         clinic.node.advance(5 * MINUTE);
     }
+
     clinic.put_user(BOB, "of bob");
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
 }
 
-/// Counts as Active Directory does, which begins again 30 minutes after the last wrong password.
+/// Each step waits some minutes, and sends a guess. Wrong passwords are counted as by Active
+/// Directory, which resets its count 30 minutes after the last one.
 async fn check_guesses(steps: Vec<(u32, u8)>) {
     let clinic = Clinic::build().await;
-    let (mut count, mut quiet_minutes) = (0, 0);
+    let mut count = 0;
+    let mut quiet_minutes = 0;
+
     for (minutes, guess) in steps {
         clinic.node.advance(minutes * MINUTE);
         quiet_minutes += minutes;
-        let (before, guess) = (clinic.servers[0].checks(), guess.to_string());
+
+        let before = clinic.servers[0].checks();
+        let guess = guess.to_string();
         let reply = clinic.log_in_from(STRANGER, BOB, &guess).await;
         assert_eq!(clinic.log_in_from(STRANGER, "nobody", &guess).await, reply);
+
         if clinic.servers[0].checks() > before {
             count = if quiet_minutes < 30 { count + 1 } else { 1 };
             quiet_minutes = 0;

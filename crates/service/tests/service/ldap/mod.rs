@@ -25,7 +25,7 @@ const BOB: &str = "bob@here.example";
 const MINUTE: Duration = Duration::from_mins(1);
 const OFFICE: [u8; 4] = [10, 0, 0, 1];
 
-/// The passwords of users, by their addresses with spaces between them.
+/// The password of each user. The key is the user's addresses, separated by spaces.
 type Users = Arc<Mutex<BTreeMap<String, String>>>;
 
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ struct FakeServer {
     users: Users,
     error: Mutex<Option<LdapError>>,
     /// The password of each check.
-    asked: Mutex<Vec<Option<String>>>,
+    received_passwords: Mutex<Vec<Option<String>>>,
 }
 
 impl FakeServer {
@@ -43,7 +43,7 @@ impl FakeServer {
     }
 
     fn checks(&self) -> usize {
-        self.asked.lock().len()
+        self.received_passwords.lock().len()
     }
 
     async fn connect(&self) -> LdapResult<()> {
@@ -52,7 +52,8 @@ impl FakeServer {
     }
 }
 
-/// A password such as "of bob" also tells who it is.
+/// The entry of a user. A password such as "of bob" also determines the entry's ID; with other
+/// passwords, it has none.
 fn entry(addresses: &str, password: &str) -> LdapUser {
     LdapUser {
         dn: "cn=user".to_owned(),
@@ -75,14 +76,17 @@ impl LdapServer for FakeServer {
     ) -> LdapFuture<'a, LdapAnswer> {
         Box::pin(async move {
             let password = password.map(|password| password.expose().to_owned());
-            self.asked.lock().push(password.clone());
+            self.received_passwords.lock().push(password.clone());
             self.connect().await?;
+
             Ok(match self.users.lock().get(&address.to_string()) {
                 None => LdapAnswer::Refused("not found"),
-                Some(right) if password.is_some_and(|sent| sent != *right) => {
+                Some(user_password) if password.is_some_and(|sent| sent != *user_password) => {
                     LdapAnswer::Refused(WRONG_PASSWORD)
                 }
-                Some(right) => LdapAnswer::Found(entry(&address.to_string(), right)),
+                Some(user_password) => {
+                    LdapAnswer::Found(entry(&address.to_string(), user_password))
+                }
             })
         })
     }
@@ -93,13 +97,13 @@ impl LdapServer for FakeServer {
             let users = self.users.lock();
             Ok(users
                 .iter()
-                .map(|(all, password)| entry(all, password))
+                .map(|(addresses, password)| entry(addresses, password))
                 .collect())
         })
     }
 }
 
-/// A node with two servers. Ann and Bob have their passwords there; Carol has a local one.
+/// A node with two LDAP servers. Ann and Bob have their passwords there; Carol has a local one.
 struct Clinic {
     node: TestNode,
     users: Users,
@@ -117,6 +121,7 @@ impl Clinic {
             })
         };
         let servers = ["ldaps://dc1", "ldaps://dc2"].map(server);
+
         let directory = LdapOptions {
             domains: vec![address(BOB).domain().clone()],
             servers: vec![servers[0].clone(), servers[1].clone()],
@@ -127,10 +132,11 @@ impl Clinic {
             users,
             servers,
         };
+
         clinic.put_user(ANN, "of ann");
         clinic.put_user(BOB, "of bob");
         accounts::import(&clinic.node.administration, true).await;
-        clinic.servers[0].asked.lock().clear();
+        clinic.servers[0].received_passwords.lock().clear();
         clinic
     }
 
@@ -141,9 +147,9 @@ impl Clinic {
     }
 
     fn set_down(&self, is_down: bool) {
-        self.servers
-            .iter()
-            .for_each(|server| server.set_down(is_down));
+        for server in &self.servers {
+            server.set_down(is_down);
+        }
     }
 
     fn restart(&mut self) {
@@ -152,24 +158,25 @@ impl Clinic {
     }
 
     async fn app_password(&self, service: LoginService) -> String {
-        let (bob, name) = (address(BOB), format!("{service:?}"));
-        let added = self
+        let name = format!("{service:?}");
+        let password = self
             .node
             .administration
-            .add_app_password(&bob, &name, vec![service]);
-        added.await.unwrap().expose().to_owned()
+            .add_app_password(&address(BOB), &name, vec![service])
+            .await
+            .unwrap();
+        password.expose().to_owned()
     }
 
     async fn log_in(&self, user: &str, password: &str) -> &'static str {
         self.log_in_from(OFFICE, user, password).await
     }
 
-    /// What the client learns.
+    /// Tries a login, and returns the result as far as the client learns it.
     async fn log_in_from(&self, source: [u8; 4], user: &str, password: &str) -> &'static str {
-        let (attempt, source) = (
-            LoginAttempt::of_password(user, password),
-            Source::of(source.into()),
-        );
+        let attempt = LoginAttempt::of_password(user, password);
+        let source = Source::of(source.into());
+
         match self
             .node
             .logins
