@@ -44,7 +44,7 @@ use self::seen::SeenSenders;
 pub use counts::COUNTED_DAYS;
 pub(crate) use counts::recent_counts;
 pub use filter_answer::FilterAnswer;
-pub(crate) use held_message::HeldMessage;
+pub(crate) use held_message::{CompleteMessage, HeldMessage};
 pub(crate) use judge::{Arrival, ArrivalRecipient};
 pub(crate) use own_names::{EntryOwner, guards_own_name};
 pub use rspamd::RspamdOptions;

@@ -1,13 +1,12 @@
-//! Holds a message until it is checked, and then writes it with its results and marks.
+//! Checks a message that was held, and writes it with its results and marks.
 
-use bytes::Bytes;
 use cassmail_directory::{Destinations, Receiver, is_role};
 use cassmail_headers::{Field, HeaderEditor, SPAM_FLAG};
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_smtp::server::{AuthorRefusal, CommitRefusal, Hop, RecipientRefusal};
 use cassmail_store::sets::MarkStyle;
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
-use cassmail_wire::{BufferError, BufferedText};
+use cassmail_wire::{BufferError, BufferedText, Peer};
 
 use super::SmtpService;
 use super::connection::SmtpHandler;
@@ -15,19 +14,9 @@ use super::copies::MAX_COPIES_PER_MAILBOX;
 use super::message::IncomingMessage;
 use super::transaction::{Mark, Transaction, smtp_details};
 use super::without_login::WithoutLogin;
-use crate::inbound::{Arrival, ArrivalRecipient, HeldMessage, Inbound, Scope, Verdict};
-
-/// A message that waits for its checks.
-pub(super) struct Held {
-    message: HeldMessage,
-    hop: Hop,
-}
-
-impl Held {
-    pub(super) fn buffered(&self) -> usize {
-        self.message.buffered()
-    }
-}
+use crate::inbound::{
+    Arrival, ArrivalRecipient, CompleteMessage, HeldMessage, Inbound, Scope, Verdict,
+};
 
 impl SmtpHandler {
     /// Checks the senders who are no users. Only for listeners that other servers connect to.
@@ -38,7 +27,7 @@ impl SmtpHandler {
     }
 
     /// What is checked of the open transaction; none if its message streams to the store.
-    fn scope(&self) -> Option<Scope> {
+    pub(super) fn scope(&self) -> Option<Scope> {
         let inbound = self.service.inbound.as_ref()?;
         let open = self.transaction.as_ref()?;
         match (open.user(), &self.without_login) {
@@ -61,6 +50,7 @@ impl SmtpHandler {
         else {
             return Ok(());
         };
+
         let sender = (self.peer.address.ip(), &open.sender.reverse_path);
         let is_blocked = Box::pin(inbound.is_blocked(sender, open.user(), to)).await;
         match is_blocked {
@@ -79,49 +69,14 @@ impl SmtpHandler {
         }
     }
 
-    /// Begins to hold the message of the open transaction, if it is checked.
-    pub(super) fn hold(&self, hop: &Hop) -> Option<Box<Held>> {
-        let message = HeldMessage::new(self.scope()?, self.peer.source);
-        let hop = hop.clone();
-        Some(Box::new(Held { message, hop }))
-    }
-
-    /// Takes a piece of the message that is held. If there is no file for it, the message goes on
-    /// unchecked: otherwise an upgrade could stop all large mail.
-    pub(super) async fn feed_held(&mut self, piece: Bytes) {
-        let service = &self.service;
-        let (Some(inbound), Some(held), Some(open)) =
-            (&service.inbound, &mut self.held, &mut self.transaction)
-        else {
-            return;
-        };
-        held.message.feed(piece, inbound).await;
-        let Some(start) = held.message.take_if_unbufferable() else {
-            return;
-        };
-        let begun = Box::pin(async {
-            let forged = inbound.forged_fields().await?;
-            let is_stranger = open.user().is_none();
-            let removes = |field: Field<'_>| is_stranger && forged(field);
-            let mut message = service
-                .begin_unchecked(open, (&self.peer, &held.hop), start, &removes)
-                .await?;
-            message.size = held.message.size;
-            Ok(message)
-        });
-        match begun.await {
-            Ok(message) => (self.held, self.message) = (None, Some(message)),
-            Err(error) => self.store_failed(&error),
-        }
-    }
-
     /// Checks a message that was held. If it is accepted, it is written, and can be committed.
     pub(super) async fn release(
         &mut self,
         transaction: &mut Transaction,
-        held: Held,
+        message: HeldMessage,
+        hop: &Hop,
     ) -> Result<IncomingMessage, CommitRefusal> {
-        match self.try_release(transaction, held).await {
+        match self.try_release(transaction, message, hop).await {
             Ok(released) => released,
             Err(error) if error.kind() == ErrorKind::Unavailable(Reason::Full) => {
                 Err(CommitRefusal::Full)
@@ -133,89 +88,51 @@ impl SmtpHandler {
         }
     }
 
+    /// The outer error is a failure of the store or the buffer; the inner error is a refusal.
     async fn try_release(
         &mut self,
         transaction: &mut Transaction,
-        Held { message, hop }: Held,
+        message: HeldMessage,
+        hop: &Hop,
     ) -> StoreResult<Result<IncomingMessage, CommitRefusal>> {
-        let (service, peer) = (&*self.service, &self.peer);
+        let service = &*self.service;
         let Some(inbound) = &service.inbound else {
             return Ok(Err(CommitRefusal::Fault));
         };
         let size = message.size;
         let mut message = message.finish(inbound).await.map_err(not_buffered)?;
-        let recipients = transaction.recipients.iter();
-        let arrival = Arrival {
-            id: transaction.id,
-            client: peer.address.ip(),
-            helo: &smtp_details(&hop).helo,
-            user: transaction.user(),
-            reverse_path: &transaction.sender.reverse_path,
-            recipients: recipients
-                .map(|one| ArrivalRecipient {
-                    named: one.named.as_ref(),
-                    to: &one.to,
-                })
-                .collect(),
+        let context = CheckContext {
+            service,
+            inbound,
+            peer: &self.peer,
+            hop,
         };
-        let mut verdict = Box::new(inbound.judge(&arrival, &mut message).await?);
-        let mut refusal = verdict.refusal.clone().map(|why| {
-            let asked = arrival
-                .user
-                .or(arrival.recipients.first().and_then(|one| one.named));
-            CommitRefusal::Inbound(Box::new((why, asked.map(|to| to.domain().clone()))))
-        });
-        let text = &message.text.start;
-        if refusal.is_none()
-            && !service
-                .withhold_forwards(transaction, Some(&mut verdict), text)
-                .await?
-        {
-            verdict.refuse_forward();
-            refusal = Some(CommitRefusal::Author(AuthorRefusal::NotYours("From")));
-        }
+
+        let (verdict, refusal) = context.judge(transaction, &mut message).await?;
         if let Some(refusal) = refusal {
-            inbound.counts.checked(&verdict, peer.address.ip());
+            inbound.counts.checked(&verdict, self.peer.address.ip());
             transaction.verdict = Some(verdict);
             return Ok(Err(refusal));
         }
+
         if !verdict.marked.is_empty() {
             service.mark(transaction, &verdict, size).await?;
         }
-        let results = verdict.results_field(&service.options.hostname);
-        let fields = |mark: Option<Mark>| {
-            [
-                results.as_str(),
-                mark.map_or("", |_| SPAM_FLAG),
-                &verdict.filter_fields,
-            ]
-            .concat()
-        };
-        let (forged, is_stranger) = (inbound.forged_fields().await?, transaction.user().is_none());
-        let removes = |field: Field<'_>| is_stranger && forged(field);
-        let mut written: Option<IncomingMessage> = None;
-        for (mark, ids) in transaction.assign_ids(service) {
-            let fields = fields(mark);
-            let mut one = transaction
-                .begin_text(service, (peer, &hop), &ids, &fields)
-                .await?;
-            let editor = HeaderEditor::new(mark.and_then(Mark::tag));
-            replay(&message.text, editor, &removes, &mut one).await?;
-            one.size = size;
-            match &mut written {
-                Some(first) => first.add_rounds(one),
-                None => written = Some(one),
-            }
-        }
+
+        let copies = context
+            .write(transaction, &verdict, &message.text, size)
+            .await?;
         transaction.verdict = Some(verdict);
-        Ok(written.ok_or(CommitRefusal::Fault))
+        Ok(copies.ok_or(CommitRefusal::Fault))
     }
 
     /// Counts a message that was stored, and remembers to whom a user has written.
     pub(super) async fn note_stored(&mut self, transaction: &Transaction) {
-        let (Some(inbound), client) = (&self.service.inbound, self.peer.address.ip()) else {
+        let Some(inbound) = &self.service.inbound else {
             return;
         };
+
+        let client = self.peer.address.ip();
         match &transaction.verdict {
             Some(verdict) => inbound.counts.checked(verdict, client),
             None if self.checks_senders && transaction.user().is_none() => {
@@ -223,16 +140,105 @@ impl SmtpHandler {
             }
             None => {}
         }
+
         if let Some(account) = self.account.filter(|_| inbound.needs_correspondents()) {
             let is_named = |to: &&Address| {
                 transaction
                     .recipients
                     .iter()
-                    .any(|one| one.named.as_ref() == Some(to))
+                    .any(|recipient| recipient.named.as_ref() == Some(to))
             };
             let recipients = transaction.remote_recipients().filter(is_named).collect();
             Box::pin(inbound.remember_correspondents(account, recipients)).await;
         }
+    }
+}
+
+/// The services and the connection with which a held message is judged and written.
+struct CheckContext<'a> {
+    service: &'a SmtpService,
+    inbound: &'a Inbound,
+    peer: &'a Peer,
+    hop: &'a Hop,
+}
+
+impl CheckContext<'_> {
+    /// Runs the checks, and withholds the forwards that may not leave. Returns the verdict, with
+    /// the refusal if the message is refused.
+    async fn judge(
+        &self,
+        transaction: &mut Transaction,
+        message: &mut CompleteMessage,
+    ) -> StoreResult<(Box<Verdict>, Option<CommitRefusal>)> {
+        let arrival = Arrival {
+            id: transaction.id,
+            client: self.peer.address.ip(),
+            helo: &smtp_details(self.hop).helo,
+            user: transaction.user(),
+            reverse_path: &transaction.sender.reverse_path,
+            recipients: transaction
+                .recipients
+                .iter()
+                .map(|recipient| ArrivalRecipient {
+                    named: recipient.named.as_ref(),
+                    to: &recipient.to,
+                })
+                .collect(),
+        };
+
+        let mut verdict = Box::new(self.inbound.judge(&arrival, message).await?);
+        if let Some(reason) = verdict.refusal.clone() {
+            let first_recipient = arrival.recipients.first().and_then(|first| first.named);
+            let domain = arrival.user.or(first_recipient).map(Address::domain);
+            let refusal = CommitRefusal::Inbound(Box::new((reason, domain.cloned())));
+            return Ok((verdict, Some(refusal)));
+        }
+
+        let is_deliverable = self
+            .service
+            .withhold_forwards(transaction, Some(&mut verdict), &message.text.start)
+            .await?;
+        if !is_deliverable {
+            verdict.refuse_forward();
+            let refusal = CommitRefusal::Author(AuthorRefusal::NotYours("From"));
+            return Ok((verdict, Some(refusal)));
+        }
+
+        Ok((verdict, None))
+    }
+
+    /// Writes the text for each group of copies with the same mark, and joins the groups for one
+    /// commit. `size` is the number of bytes received. Returns `None` if there is no group.
+    async fn write(
+        &self,
+        transaction: &mut Transaction,
+        verdict: &Verdict,
+        text: &BufferedText,
+        size: u64,
+    ) -> StoreResult<Option<IncomingMessage>> {
+        let results = verdict.results_field(&self.service.options.hostname);
+        let is_forged = self.inbound.forged_fields().await?;
+        let is_stranger = transaction.user().is_none();
+        let removes = |field: Field<'_>| is_stranger && is_forged(field);
+
+        let mut copies: Option<IncomingMessage> = None;
+        for (mark, ids) in transaction.assign_ids(self.service) {
+            let flag = if mark.is_some() { SPAM_FLAG } else { "" };
+            let fields = [results.as_str(), flag, &verdict.filter_fields].concat();
+            let mut group = transaction
+                .begin_text(self.service, self.peer, self.hop, &ids, &fields)
+                .await?;
+
+            let editor = HeaderEditor::new(mark.and_then(Mark::tag));
+            replay(text, editor, &removes, &mut group).await?;
+            group.size = size;
+
+            match &mut copies {
+                Some(copies) => copies.add_rounds(group),
+                None => copies = Some(group),
+            }
+        }
+        Ok(copies)
     }
 }
 
@@ -265,6 +271,7 @@ impl SmtpService {
                 moves.push(((spam, domain.clone()), target.recipient, mailbox, mark));
             }
         }
+
         moves.sort_by(|one, other| (&one.0, one.1).cmp(&(&other.0, other.1)));
         for moves in moves.chunk_by(|one, other| one.0 == other.0) {
             let Some(spam) = self.spam_mailbox(&moves[0].0, size).await? else {
@@ -276,7 +283,7 @@ impl SmtpService {
                 by_recipient.take(MAX_COPIES_PER_MAILBOX).flatten()
             {
                 let accounts = &mut transaction.recipients[recipient].to.accounts;
-                accounts.retain(|one| one.account != mailbox && one.account != spam.account);
+                accounts.retain(|to| to.account != mailbox && to.account != spam.account);
                 accounts.push(spam);
                 transaction.marks.insert(Some(spam.account), mark);
             }

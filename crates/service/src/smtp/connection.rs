@@ -10,8 +10,8 @@ use cassmail_directory::{Destinations, Receiver, Resolution};
 use cassmail_mail::{AccountId, Address, Moment, RcptOptions, ReversePath, Stored};
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::{
-    Answer, BeginRefusal, CommitRefusal, Committed, Hop, LateRefusal, Login, LoginRefusal, Note,
-    Question, Recipient, RecipientRefusal, Sender, SenderRefusal, Session,
+    Answer, CommitRefusal, Committed, LateRefusal, Login, LoginRefusal, Note, Question, Recipient,
+    RecipientRefusal, Sender, SenderRefusal, Session,
 };
 use cassmail_store::directory::{AliasSenders, LoginService, SendingLimits};
 use cassmail_store::{ErrorKind, Health, Reason, StoreError, Timeout, delivered_size};
@@ -20,10 +20,9 @@ use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Peer};
 
-use super::checked::Held;
+use super::message_state::MessageState;
 use super::sender_rules::is_own_sender;
 use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incoming};
-use super::withheld_forwards::MessageStart;
 use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::events::Event;
@@ -48,9 +47,7 @@ impl SmtpService {
             is_loopback: false,
             checks_senders: false,
             transaction: None,
-            held: None,
-            start: None,
-            message: None,
+            message: MessageState::None,
             refused: None,
         }
     }
@@ -82,12 +79,8 @@ pub struct SmtpHandler {
     /// Whether the client may be another server.
     pub(super) checks_senders: bool,
     pub(super) transaction: Option<Transaction>,
-    /// The message of the transaction, once its text may come, if it is checked.
-    pub(super) held: Option<Box<Held>>,
-    /// The message of the transaction, until it can stream to the store.
-    pub(super) start: Option<Box<MessageStart>>,
-    /// The message of the transaction, once its text may come, if it streams to the store.
-    pub(super) message: Option<IncomingMessage>,
+    /// The message of the transaction. Only `message_state.rs` changes its state.
+    pub(super) message: MessageState,
     /// The transaction of a message that was just refused, for the notes of that.
     refused: Option<Transaction>,
 }
@@ -104,7 +97,7 @@ impl Handler for SmtpHandler {
             Question::Recipient(recipient, options) => {
                 Answer::Recipient(self.accept_recipient(recipient, options).await)
             }
-            Question::Begin(hop) => Answer::Begin(self.begin(&hop).await),
+            Question::Begin(hop) => Answer::Begin(self.begin_message(&hop).await),
             Question::Commit => Answer::Commit(self.commit().await),
             Question::CommitEach => Answer::CommitEach(self.commit_each().await),
             Question::Forget => {
@@ -115,21 +108,11 @@ impl Handler for SmtpHandler {
     }
 
     async fn body(&mut self, piece: Bytes) {
-        if let Some(message) = &mut self.message {
-            message.feed(piece).await;
-        } else if let Some(start) = &mut self.start {
-            if start.feed(&piece) {
-                Box::pin(self.write_start()).await;
-            }
-        } else {
-            self.feed_held(piece).await;
-        }
+        self.feed_message(piece).await;
     }
 
     fn buffered(&self) -> usize {
-        let held = self.held.as_deref().map_or(0, Held::buffered);
-        let start = self.start.as_ref().map_or(0, |start| start.text.len());
-        held + start + self.message.as_ref().map_or(0, IncomingMessage::buffered)
+        self.message.buffered()
     }
 
     fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -171,9 +154,8 @@ impl SmtpHandler {
     /// Drops the transaction. If its message had begun, the message is being refused, and the note
     /// of that comes next.
     fn forget(&mut self) {
-        let has_begun = self.message.take().is_some()
-            || self.held.take().is_some()
-            || self.start.take().is_some();
+        let has_begun = self.message.is_in_progress();
+        self.message.discard();
         self.refused = self.transaction.take().filter(|_| has_begun);
     }
 
@@ -237,17 +219,21 @@ impl SmtpHandler {
     }
 
     async fn open(&mut self, mut sender: Sender) -> Result<(), SenderRefusal> {
-        (self.transaction, self.held, self.start, self.message) = (None, None, None, None);
+        self.transaction = None;
+        self.message.discard();
+
         match self.service.store.health() {
             Health::Full => return Err(SenderRefusal::Full),
             Health::Unreachable(_) | Health::Poisoned(_) => return Err(SenderRefusal::Fault),
             Health::Healthy | Health::Degraded(_) => {}
         }
+
         self.identify(&mut sender).await?;
         if !self.may_send_as(&sender).await? {
             return Err(SenderRefusal::NotYours);
         }
         let release_at = self.service.release_at(&sender)?;
+
         self.read_sending_limits().await?;
         let mail_source = self.mail_source(sender.user.as_ref().map(|user| &user.address));
         let now = self.service.clock.now();
@@ -255,6 +241,7 @@ impl SmtpHandler {
             return Err(SenderRefusal::TooMany);
         }
         self.rate_usage.messages += 1;
+
         let id = self.service.mint();
         self.transaction = Some(Transaction {
             id,
@@ -406,54 +393,24 @@ impl SmtpHandler {
         }
     }
 
-    async fn begin(&mut self, hop: &Hop) -> Result<(), BeginRefusal> {
-        self.held = self.hold(hop);
-        if self.held.is_some() {
-            return Ok(());
-        }
-        let transaction = self.transaction.as_mut().ok_or(BeginRefusal::Fault)?;
-        self.start = MessageStart::if_needed(transaction, hop);
-        if self.start.is_some() {
-            return Ok(());
-        }
-        let begun = transaction.begin(&self.service, &self.peer, hop).await;
-        match begun {
-            Ok(message) => {
-                self.message = Some(message);
-                Ok(())
-            }
-            Err(error) if error.kind() == ErrorKind::Unavailable(Reason::Full) => {
-                Err(BeginRefusal::Full)
-            }
-            Err(error) => {
-                self.store_failed(&error);
-                Err(BeginRefusal::Fault)
-            }
-        }
-    }
-
     async fn commit(&mut self) -> Result<Stored, CommitRefusal> {
         let begun_at = self.service.clock.now();
-        if self.start.is_some() {
-            Box::pin(self.write_start()).await;
-        }
+        self.end_header().await;
         let mut transaction = self.transaction.take().ok_or(CommitRefusal::Fault)?;
-        let message = match self.held.take() {
-            Some(held) => Box::pin(self.release(&mut transaction, *held)).await,
-            None => self.message.take().ok_or(CommitRefusal::Fault),
-        };
-        let mut message = match message {
+        let mut message = match self.take_message(&mut transaction).await {
             Ok(message) => message,
             Err(refusal) => {
                 self.refused = Some(transaction);
                 return Err(refusal);
             }
         };
+
         let stored = self.store(&transaction, &mut message, begun_at).await;
         if stored.is_err() {
             self.refused = Some(transaction);
             return stored;
         }
+
         self.note_stored(&transaction).await;
         let reported = message.header().map(|header| (transaction.clone(), header));
         let copies = transaction.further(&self.service.directory);
@@ -467,6 +424,7 @@ impl SmtpHandler {
         for forward in withheld {
             self.emit(Event::ForwardWithheld(Box::new(forward)));
         }
+
         if let Some((transaction, header)) = reported {
             Box::pin(self.report_arrival(&transaction, &header)).await;
             Box::pin(self.reply_for_absent(&transaction, &header)).await;
@@ -537,7 +495,8 @@ impl SmtpHandler {
             .as_ref()
             .is_some_and(|open| open.recipients.is_empty());
         let stored = if has_no_recipient {
-            (self.transaction, self.message) = (None, None);
+            self.transaction = None;
+            self.message.discard();
             Err(CommitRefusal::Fault)
         } else {
             self.commit().await
@@ -549,7 +508,7 @@ impl SmtpHandler {
     /// no room for the message.
     async fn refuse_late(&mut self) -> BTreeMap<usize, LateRefusal> {
         let mut refused = BTreeMap::new();
-        let kept = self.complete().await;
+        let kept = self.message.complete().await;
         let accepted = match &mut self.transaction {
             Some(open) => std::mem::take(&mut open.recipients),
             None => Vec::new(),
@@ -568,15 +527,6 @@ impl SmtpHandler {
             open.recipients = left;
         }
         refused
-    }
-
-    /// Writes what is still missing from the message; returns how much of it is written.
-    async fn complete(&mut self) -> u64 {
-        let Some(message) = &mut self.message else {
-            return 0;
-        };
-        message.complete().await;
-        message.sizes().next().unwrap_or_default()
     }
 
     async fn check_again(

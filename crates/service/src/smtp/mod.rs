@@ -11,6 +11,7 @@
 //!    nothing: **the point of acceptance**. The session makes the 250 from its receipt.
 //!
 //! A message that is checked is held first, and takes steps 2 and 3 at its end: see `checked.rs`.
+//! `message_state.rs` has the states in which a message can be until step 4.
 //!
 //! A failure before step 4 is answered 4xx and leaves nothing. If the outcome of step 4 is unknown,
 //! the answer is 451: when the sender tries again, there may be a second copy, never a lost one.
@@ -24,6 +25,7 @@ mod forwards;
 mod future_release;
 mod header_end;
 mod message;
+mod message_state;
 mod outgoing_copy;
 mod remote;
 pub(crate) mod sender_rules;

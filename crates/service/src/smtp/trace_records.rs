@@ -12,18 +12,20 @@ use super::transaction::{AcceptedRecipient, Transaction};
 const MAX_REFUSING_ACCOUNTS: usize = 100;
 
 impl Transaction {
+    /// The record of a message that was stored.
     pub(super) fn accepted(self, message: IncomingMessage, hostname: &str) -> AcceptedMessage {
         let header_id = match (message.scan.message_id(), &self.sender.user) {
             // The `Message-ID` that was added to the submission (RFC 6409 8.3).
             (None, Some(_)) if !message.scan.seen().message_id => {
                 Some(format!("{}@{hostname}", self.id))
             }
-            (found, _) => found,
+            (header_id, _) => header_id,
         };
-        let reached = |recipient: AcceptedRecipient| ResolvedRecipient {
+        let resolve = |recipient: AcceptedRecipient| ResolvedRecipient {
             forwarders: forwarders(&recipient.to).collect(),
             ..resolved(recipient.named, &recipient.to.accounts)
         };
+
         AcceptedMessage {
             message: self.id,
             details: Some(self.details(message.author)),
@@ -32,7 +34,7 @@ impl Transaction {
             reverse_path: self.sender.reverse_path,
             size: message.size,
             header_id,
-            recipients: self.recipients.into_iter().map(reached).collect(),
+            recipients: self.recipients.into_iter().map(resolve).collect(),
             checks: self
                 .verdict
                 .map(|verdict| verdict.to_texts())
@@ -40,7 +42,7 @@ impl Transaction {
         }
     }
 
-    /// The details of a message that was stored.
+    /// The author, the additional copies, and the accounts for which the message was marked.
     fn details(&self, author: Option<Address>) -> MessageDetails {
         let verdict = self.verdict.as_deref();
         let marked = verdict.iter().flat_map(|verdict| &verdict.marked);
@@ -51,6 +53,7 @@ impl Transaction {
                 remedy: verdict?.remedy_for(target),
             })
         });
+
         MessageDetails {
             author: author.or_else(|| verdict?.author().cloned()),
             sent_by: self.account,
@@ -63,22 +66,28 @@ impl Transaction {
     /// The details of a refusal: of the recipient that was just named, or else of the message.
     pub(crate) fn refusal_details(&self, is_of_recipient: bool) -> MessageDetails {
         let mut details = self.details(None);
-        let all = self
+
+        let destinations = self
             .recipients
             .iter()
             .filter(|_| !is_of_recipient)
-            .map(|one| &one.to);
-        let accounts = all.chain(self.refused_to.as_deref()).flat_map(|to| {
+            .map(|recipient| &recipient.to)
+            .chain(self.refused_to.as_deref());
+        let accounts = destinations.flat_map(|to| {
             to.accounts
                 .iter()
-                .map(|one| one.account)
+                .map(|receiver| receiver.account)
                 .chain(forwarders(to))
         });
         let affected = accounts.take(MAX_REFUSING_ACCOUNTS).map(|account| {
-            let marked = details.affected.iter().find(|one| one.account == account);
-            let remedy = marked.and_then(|one| one.remedy.clone());
+            let remedy = details
+                .affected
+                .iter()
+                .find(|entry| entry.account == account)
+                .and_then(|entry| entry.remedy.clone());
             AffectedAccount { account, remedy }
         });
+
         details.affected = affected.collect();
         details.copies.clear();
         details
@@ -92,30 +101,36 @@ impl Transaction {
         if self.further_ids.is_empty() {
             return Vec::new();
         }
-        let reached =
+
+        let resolve =
             |&(receiver, named): &RecipientCopy<'_>| resolved(named.cloned(), &[receiver]);
-        let rounds = self.rounds(directory);
-        let rounds = rounds.iter().zip(self.ids()).skip(1);
-        rounds
-            .map(|(round, id)| (id, round.iter().map(reached).collect()))
+        self.rounds(directory)
+            .iter()
+            .zip(self.ids())
+            .skip(1)
+            .map(|(round, id)| (id, round.iter().map(resolve).collect()))
             .collect()
     }
 }
 
-/// The accounts behind an address that keep none of its mail.
+/// The accounts that forward the mail of an address without keeping a copy.
 fn forwarders(to: &Destinations) -> impl Iterator<Item = AccountId> {
     let owners = to.forwarded_by.iter().flatten().copied();
-    owners.filter(|owner| to.accounts.iter().all(|one| one.account != *owner))
+    owners.filter(|owner| {
+        to.accounts
+            .iter()
+            .all(|receiver| receiver.account != *owner)
+    })
 }
 
 /// A recipient with its receivers, for the trace.
 fn resolved(named: Option<Address>, receivers: &[Receiver]) -> ResolvedRecipient {
-    let (copies, own): (Vec<_>, Vec<_>) = receivers.iter().partition(|to| to.is_deputy);
+    let (deputies, owners): (Vec<_>, Vec<_>) = receivers.iter().partition(|to| to.is_deputy);
     let accounts = |receivers: Vec<&Receiver>| receivers.iter().map(|to| to.account).collect();
     ResolvedRecipient {
         named,
-        accounts: accounts(own),
-        copies: accounts(copies),
+        accounts: accounts(owners),
+        copies: accounts(deputies),
         forwarders: Vec::new(),
     }
 }

@@ -107,7 +107,7 @@ impl Transaction {
         hop: &Hop,
     ) -> StoreResult<IncomingMessage> {
         let (_, ids) = self.assign_ids(service).pop().unwrap_or_default();
-        self.begin_text(service, (peer, hop), &ids, "").await
+        self.begin_text(service, peer, hop, &ids, "").await
     }
 
     /// Gives each round of copies an ID. Returns these in their order, grouped by their marks.
@@ -144,7 +144,8 @@ impl Transaction {
     pub(super) async fn begin_text(
         &self,
         service: &SmtpService,
-        (peer, hop): (&Peer, &Hop),
+        peer: &Peer,
+        hop: &Hop,
         ids: &[MessageId],
         results: &str,
     ) -> StoreResult<IncomingMessage> {
