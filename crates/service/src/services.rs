@@ -1,44 +1,42 @@
 //! Composes the services over one store.
 
+mod admin;
+mod mail;
+mod shared;
+
 use std::num::NonZeroU32;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_directory::{CacheTtl, Directory, DirectoryOptions, LocalPartCase, LookupCache};
+use cassmail_directory::{CacheTtl, DirectoryOptions, LocalPartCase};
 use cassmail_mail::{Clock, IdMinter};
-use cassmail_outbound::{
-    CpuWork, DnsCheck, Forwarder, MailSigner, Outbound, OutboundSetup, SigningOptions,
-};
+use cassmail_outbound::{CpuWork, DnsCheck, MailSigner, Outbound, OutboundSetup, SigningOptions};
 use cassmail_store::Store;
-use cassmail_telemetry::{Metrics, Protocol};
+use cassmail_telemetry::Metrics;
 
+use self::admin::AdminServices;
+use self::mail::MailServices;
+use self::shared::SharedParts;
 use crate::administration::Administration;
 use crate::administration::administrators::{
     AdminAccounts, AdminLogins, AuditLog, SecondFactorOptions,
 };
 use crate::administration::mail::LiveStatus;
 use crate::administration::search::TraceSearch;
-use crate::events::Events;
 use crate::import::Importer;
-use crate::inbound::{Inbound, InboundOptions};
-use crate::login::last_logins::LastLogins;
-use crate::login::ldap::Ldap;
-use crate::login::login_delay::LoginDelay;
-use crate::login::open_logins::OpenLogins;
-use crate::login::password::{PasswordError, PasswordOptions, Passwords, ScramOptions};
+use crate::inbound::InboundOptions;
+use crate::login::LoginOptions;
+use crate::login::password::{PasswordError, PasswordOptions, ScramOptions};
 use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
-use crate::login::{LoginOptions, Logins};
 use crate::old_server::OldMailboxes;
-use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::{FullForLong, QuotaLimits, QuotaOptions, Quotas};
-use crate::policy::rate_limits::{RateLimits, RateOptions};
+use crate::policy::rate_limits::RateOptions;
 use crate::policy::retention::{
     Days, RetentionLimits, RetentionMode, RetentionOptions, RetentionWorker,
 };
-use crate::policy::trash::TrashPolicy;
 use crate::pop3::{MaildropLock, Pop3Options, Pop3Service};
-use crate::relays::{Proxies, Relays};
+use crate::relays::Proxies;
 use crate::smtp::{SmtpOptions, SmtpService};
 use crate::trace_recorder::{TraceRecorder, TraceRecorderOptions};
 use crate::user_page::UserPageService;
@@ -78,13 +76,13 @@ pub struct ServiceOptions {
 pub struct Services {
     /// Receives mail.
     pub smtp: Arc<SmtpService>,
-    /// Sends it to other servers; none if the store has no queue.
+    /// Sends mail to other servers; none if the store has no queue.
     pub outbound: Option<Arc<Outbound>>,
     /// Signs what goes to other servers; none if it is sent unsigned.
     pub signer: Option<Arc<MailSigner>>,
     /// Compares the DNS with what mail needs; none if nothing is known of mail to other servers.
     pub dns_check: Option<Arc<DnsCheck>>,
-    /// Lets users fetch it.
+    /// Lets users fetch mail.
     pub pop3: Arc<Pop3Service>,
     /// Changes domains, accounts and aliases.
     pub administration: Administration,
@@ -117,6 +115,10 @@ impl Services {
     ///
     /// # Errors
     /// The options for passwords are out of range, or the system has no random numbers or threads.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "the services own their options, although several need a copy"
+    )]
     pub fn new(
         store: Arc<dyn Store>,
         ids: Arc<IdMinter>,
@@ -124,208 +126,40 @@ impl Services {
         metrics: &Arc<Metrics>,
         options: ServiceOptions,
     ) -> Result<Self, PasswordError> {
-        let no_randomness = |error: getrandom::Error| PasswordError::Hash(error.to_string());
-        let can_forward = store.queue().is_some() && options.smtp.remote_recipients.is_some();
-        let import_targets = Arc::new(LookupCache::new(options.directory.cache_ttl));
-        let (proxies, cache_ttl) = (options.smtp.proxies.clone(), options.directory.cache_ttl);
-        let directory = Directory::new(store.clone(), clock.clone(), options.directory);
-        let directory = directory.forwarding(can_forward);
-        let relays = Relays::new(
-            store.clone(),
-            directory.clone(),
-            clock.clone(),
-            proxies,
-            cache_ttl,
-        );
-        let relays = Arc::new(relays);
-        let passwords = Arc::new(Passwords::new(&options.passwords)?);
-        let quotas = Quotas::new(
-            store.clone(),
-            clock.clone(),
-            metrics.clone(),
-            options.quotas,
-        );
-        let quotas = Arc::new(quotas);
-        let keep = options.trace.as_ref().map(|trace| trace.keep);
-        let recorder = options.trace.map(|options| {
-            let (clock, metrics) = (clock.clone(), metrics.clone());
-            TraceRecorder::new(store.clone(), clock, metrics, ids.clone(), options)
-        });
-        let recorder = recorder.map(Arc::new);
-        let retention_worker = Arc::new(RetentionWorker::new(
-            store.clone(),
-            quotas.clone(),
-            clock.clone(),
-            metrics.clone(),
-            recorder.clone(),
-            options.pop3.retention.clone(),
-            getrandom::u64().map_err(no_randomness)?,
-        ));
-        let mut inbound = None;
-        if let Some(own) = options.inbound {
-            let node = (
-                &*options.smtp.hostname,
-                getrandom::u64().map_err(no_randomness)?,
-            );
-            let data = (store.clone(), directory.clone());
-            inbound = Some(Arc::new(Inbound::new(
-                data,
-                clock.clone(),
-                metrics,
-                node,
-                own,
-            )));
-        }
-        let trusted_clock = retention_worker.trusted_clock().clone();
-        let trash = Arc::new(TrashPolicy::new(
-            store.clone(),
-            clock.clone(),
-            trusted_clock,
-        ));
-        let ldap = Ldap::new(&options.logins, clock.clone(), metrics).map_err(no_randomness)?;
-        let administration = Administration {
-            ldap: Arc::new(ldap),
-            trash: trash.clone(),
-            acting_user: None,
-            inbound: inbound.clone(),
-            store: store.clone(),
-            shared_store: store.clone(),
-            directory: directory.clone(),
-            passwords: passwords.clone(),
-            quotas: quotas.clone(),
-            clock: clock.clone(),
-            recorder: recorder.clone(),
-            relays: relays.clone(),
-            old_servers: Arc::default(),
-            last_logins: Arc::new(LastLogins::new(store.clone(), clock.clone())),
-            figures: Arc::default(),
-            rates: options.smtp.rates,
-            open_logins: Arc::new(OpenLogins::new(store.clone(), directory.clone())),
-            import_targets,
-            activity: Arc::default(),
-            cap_ledger: Arc::default(),
-        };
-        let importer = Importer::new(administration.clone(), retention_worker.clone());
-        let old_mailboxes = OldMailboxes::new(
-            store.clone(),
-            importer.clone(),
-            clock.clone(),
-            administration.old_servers.clone(),
-        );
-        let old_mailboxes = Arc::new(old_mailboxes);
-        let logins = Logins::new(
-            store.clone(),
-            directory.clone(),
-            passwords.clone(),
-            (old_mailboxes.clone(), administration.ldap.clone()),
-            (
-                administration.open_logins.clone(),
-                administration.last_logins.clone(),
-            ),
-            clock.clone(),
-            options.logins,
-        );
-        let logins = Arc::new(logins.map_err(no_randomness)?);
-        let events = |protocol| Events {
-            protocol,
-            clock: clock.clone(),
-            metrics: metrics.clone(),
-            recorder: recorder.clone(),
-            activity: administration.activity.clone(),
-            rejections: parking_lot::Mutex::default(),
-        };
-        let signer = options
-            .signing
-            .map(|options| MailSigner::new(store.clone(), clock.clone(), metrics.clone(), options))
-            .map(Arc::new);
-        let smtp = Arc::new(SmtpService {
-            events: events(Protocol::Smtp),
-            store: store.clone(),
-            directory: directory.clone(),
-            logins: logins.clone(),
-            quotas: quotas.clone(),
-            relays,
-            minter: ids.clone(),
-            clock: clock.clone(),
-            trusted_clock: retention_worker.trusted_clock().clone(),
-            rates: RateLimits::new(options.smtp.rates),
-            session_counter: Arc::default(),
-            outbound: OnceLock::new(),
-            signer: signer.clone(),
-            forwarder: Arc::new(Forwarder::new(
-                store.clone(),
-                directory.clone(),
-                clock.clone(),
-            )),
-            inbound,
-            options: options.smtp,
-        });
-        let outbound = match &options.outbound {
-            Some(setup) if store.queue().is_some() => {
-                let random = getrandom::u64().map_err(no_randomness)?;
-                Some(smtp.create_outbound(setup.clone(), random))
-            }
-            _ => None,
-        };
-        let dns_check = options
-            .outbound
-            .map(|setup| DnsCheck::new(smtp.outbound_context(), setup, outbound.as_deref()));
-        let pop3 = Arc::new(Pop3Service {
-            events: events(Protocol::Pop3),
-            store: store.clone(),
-            logins: logins.clone(),
-            quotas: quotas.clone(),
-            clock: clock.clone(),
-            login_delay: options.pop3.login_delay.map(LoginDelay::new),
-            policies: AccountPolicies::new(options.pop3.retention.clone(), directory.clone()),
-            old_mailboxes: old_mailboxes.clone(),
-            session_counter: Arc::default(),
-            options: options.pop3,
-            trash,
-        });
-        let admin_logins = AdminLogins::new(
-            store.clone(),
-            passwords.clone(),
-            clock.clone(),
-            options.admin_throttle,
-            options.second_factor,
-        );
-        let admin_logins = Arc::new(admin_logins.map_err(no_randomness)?);
-        let trace_search = TraceSearch::new(store.clone(), directory.clone(), clock.clone(), keep);
-        let user_page = UserPageService::new(
-            administration.clone(),
-            smtp.clone(),
-            retention_worker.clone(),
-            trace_search.clone(),
-        );
+        let shared = SharedParts::new(store, ids, clock, metrics.clone(), &options)?;
+        let administration = admin::administration(&shared, &options);
+        let importer = Importer::new(administration.clone(), shared.retention_worker.clone());
+        let mail = MailServices::new(&shared, importer.clone(), &options)?;
+        let admin = AdminServices::new(&shared, administration.clone(), &mail, &options)?;
+
         Ok(Self {
-            user_page: Arc::new(user_page),
-            importer,
-            old_mailboxes,
-            trace_search,
-            admins: AdminAccounts::new(store.clone(), passwords.clone(), clock.clone()),
-            audit: AuditLog::new(store.clone(), ids, clock.clone(), options.audit),
-            live_status: LiveStatus {
-                store,
-                directory,
-                clock,
-                logins,
-                admin_logins: admin_logins.clone(),
-                pop3: pop3.clone(),
-                smtp: smtp.clone(),
-            },
+            smtp: mail.smtp,
+            outbound: mail.outbound,
+            signer: mail.signer,
+            dns_check: mail.dns_check,
+            pop3: mail.pop3,
             administration,
-            smtp,
-            outbound,
-            signer,
-            dns_check: dns_check.map(Arc::new),
-            pop3,
-            retention_worker,
-            quotas,
-            admin_logins,
-            recorder,
+            importer,
+            old_mailboxes: mail.old_mailboxes,
+            retention_worker: shared.retention_worker,
+            quotas: shared.quotas,
+            admins: admin.accounts,
+            admin_logins: admin.logins,
+            audit: admin.audit,
+            live_status: admin.live_status,
+            recorder: shared.recorder,
+            trace_search: admin.trace_search,
+            user_page: admin.user_page,
         })
     }
+}
+
+fn random_seed() -> Result<u64, PasswordError> {
+    getrandom::u64().map_err(no_randomness)
+}
+
+fn no_randomness(error: getrandom::Error) -> PasswordError {
+    PasswordError::Hash(error.to_string())
 }
 
 impl ServiceOptions {

@@ -167,34 +167,39 @@ enum MatchedCredential {
     },
 }
 
+/// The parts that [`Logins`] shares with other services.
+pub(crate) struct LoginParts {
+    pub(crate) store: Arc<dyn Store>,
+    pub(crate) directory: Directory,
+    pub(crate) passwords: Arc<Passwords>,
+    pub(crate) old_mailboxes: Arc<OldMailboxes>,
+    pub(crate) ldap: Arc<Ldap>,
+    pub(crate) open_logins: Arc<OpenLogins>,
+    pub(crate) last_logins: Arc<LastLogins>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
 impl Logins {
     /// Verifies logins against the store's credentials.
     ///
     /// # Errors
     /// The operating system gave no random key for the remembered passwords.
-    pub(crate) fn new(
-        store: Arc<dyn Store>,
-        directory: Directory,
-        passwords: Arc<Passwords>,
-        (old_mailboxes, ldap): (Arc<OldMailboxes>, Arc<Ldap>),
-        (open_logins, login_days): (Arc<OpenLogins>, Arc<LastLogins>),
-        clock: Arc<dyn Clock>,
-        options: LoginOptions,
-    ) -> Result<Self, getrandom::Error> {
+    pub(crate) fn new(parts: LoginParts, options: LoginOptions) -> Result<Self, getrandom::Error> {
         let verified = PasswordCache::new(options.password_cache_capacity)?;
         let throttle = LoginThrottle::new(options.throttle)?;
+
         Ok(Self {
-            upgrades: CredentialUpgrades::new(store.clone(), passwords.clone()),
-            login_days,
-            store,
-            directory,
-            passwords,
+            upgrades: CredentialUpgrades::new(parts.store.clone(), parts.passwords.clone()),
+            login_days: parts.last_logins,
+            store: parts.store,
+            directory: parts.directory,
+            passwords: parts.passwords,
             verified,
             throttle,
-            old_mailboxes,
-            ldap,
-            sessions: open_logins,
-            clock,
+            old_mailboxes: parts.old_mailboxes,
+            ldap: parts.ldap,
+            sessions: parts.open_logins,
+            clock: parts.clock,
             options,
         })
     }

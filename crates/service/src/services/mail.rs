@@ -1,0 +1,153 @@
+//! Composes the services that receive, send and serve mail.
+
+use std::sync::{Arc, OnceLock};
+
+use cassmail_outbound::{DnsCheck, Forwarder, MailSigner, Outbound};
+use cassmail_telemetry::Protocol;
+
+use super::shared::SharedParts;
+use super::{ServiceOptions, no_randomness, random_seed};
+use crate::events::Events;
+use crate::import::Importer;
+use crate::login::login_delay::LoginDelay;
+use crate::login::password::PasswordError;
+use crate::login::{LoginParts, Logins};
+use crate::old_server::OldMailboxes;
+use crate::policy::account_policy::AccountPolicies;
+use crate::policy::rate_limits::RateLimits;
+use crate::pop3::{Pop3Options, Pop3Service};
+use crate::smtp::{SmtpOptions, SmtpService};
+
+/// SMTP, POP3 and their logins, and sending to other servers.
+pub(super) struct MailServices {
+    pub(super) old_mailboxes: Arc<OldMailboxes>,
+    pub(super) logins: Arc<Logins>,
+    pub(super) signer: Option<Arc<MailSigner>>,
+    pub(super) smtp: Arc<SmtpService>,
+    pub(super) outbound: Option<Arc<Outbound>>,
+    pub(super) dns_check: Option<Arc<DnsCheck>>,
+    pub(super) pop3: Arc<Pop3Service>,
+}
+
+impl MailServices {
+    /// Logins need the `importer` to fetch a mailbox from the old server of its domain.
+    pub(super) fn new(
+        shared: &SharedParts,
+        importer: Importer,
+        options: &ServiceOptions,
+    ) -> Result<Self, PasswordError> {
+        let old_mailboxes = Arc::new(OldMailboxes::new(
+            shared.store.clone(),
+            importer,
+            shared.clock.clone(),
+            shared.old_servers.clone(),
+        ));
+        let parts = LoginParts {
+            store: shared.store.clone(),
+            directory: shared.directory.clone(),
+            passwords: shared.passwords.clone(),
+            old_mailboxes: old_mailboxes.clone(),
+            ldap: shared.ldap.clone(),
+            open_logins: shared.open_logins.clone(),
+            last_logins: shared.last_logins.clone(),
+            clock: shared.clock.clone(),
+        };
+        let logins = Arc::new(Logins::new(parts, options.logins.clone()).map_err(no_randomness)?);
+
+        let signer = options.signing.clone().map(|signing| {
+            Arc::new(MailSigner::new(
+                shared.store.clone(),
+                shared.clock.clone(),
+                shared.metrics.clone(),
+                signing,
+            ))
+        });
+        let smtp = smtp_service(shared, logins.clone(), signer.clone(), &options.smtp);
+
+        let outbound = match &options.outbound {
+            Some(setup) if shared.store.queue().is_some() => {
+                Some(smtp.create_outbound(setup.clone(), random_seed()?))
+            }
+            _ => None,
+        };
+        let dns_check = options
+            .outbound
+            .clone()
+            .map(|setup| DnsCheck::new(smtp.outbound_context(), setup, outbound.as_deref()))
+            .map(Arc::new);
+
+        let pop3 = pop3_service(shared, logins.clone(), old_mailboxes.clone(), &options.pop3);
+
+        Ok(Self {
+            old_mailboxes,
+            logins,
+            signer,
+            smtp,
+            outbound,
+            dns_check,
+            pop3,
+        })
+    }
+}
+
+fn smtp_service(
+    shared: &SharedParts,
+    logins: Arc<Logins>,
+    signer: Option<Arc<MailSigner>>,
+    options: &SmtpOptions,
+) -> Arc<SmtpService> {
+    Arc::new(SmtpService {
+        events: events(shared, Protocol::Smtp),
+        store: shared.store.clone(),
+        directory: shared.directory.clone(),
+        logins,
+        quotas: shared.quotas.clone(),
+        relays: shared.relays.clone(),
+        minter: shared.ids.clone(),
+        clock: shared.clock.clone(),
+        trusted_clock: shared.retention_worker.trusted_clock().clone(),
+        rates: RateLimits::new(options.rates),
+        session_counter: Arc::default(),
+        outbound: OnceLock::new(),
+        signer,
+        forwarder: Arc::new(Forwarder::new(
+            shared.store.clone(),
+            shared.directory.clone(),
+            shared.clock.clone(),
+        )),
+        inbound: shared.inbound.clone(),
+        options: options.clone(),
+    })
+}
+
+fn pop3_service(
+    shared: &SharedParts,
+    logins: Arc<Logins>,
+    old_mailboxes: Arc<OldMailboxes>,
+    options: &Pop3Options,
+) -> Arc<Pop3Service> {
+    Arc::new(Pop3Service {
+        events: events(shared, Protocol::Pop3),
+        store: shared.store.clone(),
+        logins,
+        quotas: shared.quotas.clone(),
+        clock: shared.clock.clone(),
+        login_delay: options.login_delay.map(LoginDelay::new),
+        policies: AccountPolicies::new(options.retention.clone(), shared.directory.clone()),
+        old_mailboxes,
+        session_counter: Arc::default(),
+        options: options.clone(),
+        trash: shared.trash.clone(),
+    })
+}
+
+fn events(shared: &SharedParts, protocol: Protocol) -> Events {
+    Events {
+        protocol,
+        clock: shared.clock.clone(),
+        metrics: shared.metrics.clone(),
+        recorder: shared.recorder.clone(),
+        activity: shared.activity.clone(),
+        rejections: parking_lot::Mutex::default(),
+    }
+}
