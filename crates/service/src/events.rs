@@ -88,191 +88,37 @@ impl Events {
     /// Counts the event, writes its log line, and records it in the message trace, if it has a
     /// place there. Texts are only formatted for lines that are written.
     pub(crate) fn emit(&self, peer: &Peer, event: Event<'_>) {
-        let (metrics, client) = (&self.metrics, peer.address.ip());
         self.activity.note(self.clock.now());
         self.note_flow(peer, &event);
+
         match event {
-            Event::LoggedIn => metrics.login(self.protocol, Outcome::Ok),
-            Event::LoginFailed(user, failure) => {
-                metrics.login(self.protocol, Outcome::Failed);
-                match failure {
-                    LoginFailure::Wrong(reason) => tracing::info!(
-                        event = name::LOGIN_REFUSED, session.id = %peer.session,
-                        client.address = %client, user, reason
-                    ),
-                    LoginFailure::TooMany(limit) => {
-                        metrics.limited(*limit);
-                        tracing::info!(
-                            event = name::LOGIN_REFUSED, session.id = %peer.session,
-                            client.address = %client, user, limit = limit.text()
-                        );
-                    }
-                    LoginFailure::OldServer(error) => tracing::warn!(
-                        event = name::LOGIN_REFUSED, session.id = %peer.session,
-                        client.address = %client, user, error = %chain(error)
-                    ),
-                    LoginFailure::Ldap(error) => tracing::warn!(
-                        event = name::LOGIN_REFUSED, session.id = %peer.session,
-                        client.address = %client, user, error
-                    ),
-                    LoginFailure::Overloaded => tracing::warn!(
-                        event = name::LOGIN_REFUSED, session.id = %peer.session,
-                        client.address = %client, user, error = %PasswordError::Overloaded
-                    ),
-                    LoginFailure::Fault(error) => self.log_fault(peer, None, &**error),
-                }
-                // An SMTP session has a reply for that, which is an event of its own.
-                if self.protocol == Protocol::Pop3 {
-                    self.record(peer, || refused_login(user, failure));
-                }
-            }
-            Event::TooManySessions(user) => {
-                metrics.limited(Limit::SessionsPerAccount);
-                tracing::info!(
-                    event = name::LOGIN_REFUSED, session.id = %peer.session,
-                    client.address = %client, user = or_empty(user),
-                    limit = Limit::SessionsPerAccount.text()
-                );
-            }
-            Event::RateExceeded(limit) => metrics.limited(limit),
+            Event::LoggedIn => self.metrics.login(self.protocol, Outcome::Ok),
+            Event::LoginFailed(user, failure) => self.login_failed(peer, user, failure),
+            Event::TooManySessions(user) => self.too_many_sessions(peer, user),
+            Event::RateExceeded(limit) => self.metrics.limited(limit),
             Event::StoreFailed(user, error) => self.log_fault(peer, user, error),
             Event::MessageStored {
                 begun_at,
                 message,
                 copies,
-            } => {
-                metrics.message_accepted(Outcome::Ok, message.size, self.since(begun_at));
-                let named = message.recipients.iter().map(|to| to.named.as_ref());
-                tracing::info!(
-                    event = name::SMTP_MESSAGE_STORED, session.id = %peer.session,
-                    message.id = %message.message, client.address = %client,
-                    mail.from = %message.reverse_path,
-                    mail.to = %recipient_list(named), mail.size = message.size,
-                    checks = (!message.checks.is_empty()).then(|| message.checks.join("; "))
-                );
-                // Each copy is a message of its own when it is fetched and removed.
-                for (id, recipients) in copies {
-                    self.record(peer, || {
-                        EventKind::Accepted(Box::new(AcceptedMessage {
-                            message: id,
-                            recipients,
-                            details: Some(MessageDetails {
-                                copy_of: Some(message.message),
-                                ..MessageDetails::default()
-                            }),
-                            ..(*message).clone()
-                        }))
-                    });
-                }
-                self.record(peer, || EventKind::Accepted(message));
-            }
+            } => self.message_stored(peer, begun_at, message, copies),
             Event::MessageNotStored { begun_at, error } => {
-                metrics.message_accepted(Outcome::Failed, 0, self.since(begun_at));
-                // The refusals of a full store and of a removed mailbox say enough.
-                let full = ErrorKind::Unavailable(Reason::Full);
-                if error.kind() != full && error.kind() != ErrorKind::Missing {
-                    self.log_fault(peer, None, error);
-                }
+                self.message_not_stored(peer, begun_at, error);
             }
-            Event::ForwardWithheld(forward) => {
-                tracing::info!(
-                    event = name::OUTBOUND_FAILED, message.id = %forward.message,
-                    mail.from = %forward.reverse_path,
-                    mail.to = %recipient_list(forward.recipients.iter().map(Some)),
-                    reply = forward.reply
-                );
-                self.record(peer, || EventKind::Failed(forward));
+            Event::ForwardWithheld(forward) => self.forward_withheld(peer, forward),
+            Event::SenderNotified(notice) => self.sender_notified(peer, notice),
+            Event::VacationReplied(notice) => self.vacation_replied(peer, notice),
+            Event::SmtpRefused(note, transaction) => self.smtp_refused(peer, note, transaction),
+            Event::SmtpClosed(session, reason) => self.smtp_closed(peer, session, reason),
+            Event::MessageRetrieved(user, message, octets) => {
+                self.message_retrieved(peer, user, message, octets);
             }
-            Event::SenderNotified(notice) => {
-                tracing::info!(
-                    event = name::OUTBOUND_NOTIFIED, session.id = %peer.session,
-                    message.id = %notice.message, report.id = %notice.report,
-                    mail.from = %notice.reverse_path,
-                    mail.to = %recipient_list(notice.recipients.iter().map(Some))
-                );
-                self.record(peer, || EventKind::Notified(notice));
-            }
-            Event::VacationReplied(notice) => {
-                metrics.vacation_replies_total.inc();
-                tracing::info!(
-                    event = name::VACATION_REPLIED, session.id = %peer.session,
-                    message.id = %notice.message, report.id = %notice.report,
-                    mail.from = %notice.reverse_path,
-                    mail.to = %recipient_list(notice.recipients.iter().map(Some))
-                );
-                self.record(peer, || EventKind::Notified(notice));
-            }
-            Event::SmtpRefused(note, transaction) => {
-                self.count_refusal(&note, transaction);
-                let from = |of: &Transaction| of.sender.reverse_path.to_string();
-                let to = |of: &Transaction| {
-                    recipient_list(of.recipients.iter().map(|to| to.named.as_ref()))
-                };
-                // One line per refusal: client, envelope, rule, reply, session.
-                tracing::info!(
-                    event = name::SMTP_REFUSED, session.id = %peer.session,
-                    client.address = %client, mail.from = transaction.map(from).unwrap_or_default(),
-                    mail.to = transaction.map(to).unwrap_or_default(), refusal = %note
-                );
-                self.record(peer, || refused_by_smtp(note, transaction));
-            }
-            Event::SmtpClosed(session, reason) => {
-                let (mut commands, mut refused) = (0, 0);
-                for (verb, class, count) in session.reply_counts().iter() {
-                    let verb = SmtpVerb::named(verb.as_str()).unwrap_or(SmtpVerb::Other);
-                    let counter = metrics.smtp_commands_total.of(verb, label(class));
-                    counter.inc_by(count.into());
-                    commands += count;
-                    if matches!(class, Class::TryLater | Class::Never) {
-                        refused += count;
-                    }
-                }
-                tracing::info!(
-                    event = name::SMTP_SESSION_CLOSED, session.id = %peer.session,
-                    client.address = %client, ending = reason.as_str(), commands, refused,
-                    messages = session.messages(),
-                    seconds = self.since(peer.accepted_at).as_secs_f64()
-                );
-            }
-            Event::MessageRetrieved(user, message, octets) => self.record(peer, || {
-                let (account, user) = (user.id, user.address.clone());
-                let of = MailboxMessage {
-                    message,
-                    account,
-                    user,
-                };
-                EventKind::Retrieved { of, octets }
-            }),
             Event::MessagesRemoved(user, ids, result) => {
-                metrics.pop3_removed(Outcome::of(&result), ids.len());
-                if let Err(error) = result {
-                    self.log_fault(peer, Some(&user.address), error);
-                } else if let Some(recorder) = &self.recorder {
-                    let of = (user.id, &user.address);
-                    recorder.removed(Some(peer), ids, of, RemovedBy::Owner);
-                }
+                self.messages_removed(peer, user, ids, result);
             }
-            Event::Pop3Refused(note, user) => {
-                let reason = note.reject_reason();
-                let is_fault = [RejectReason::Fault, RejectReason::Indeterminate].contains(&reason);
-                metrics.refusal(self.protocol, !is_fault);
-                tracing::info!(
-                    event = name::POP3_REFUSED, session.id = %peer.session,
-                    client.address = %client, user = %or_empty(user), refusal = %note
-                );
-                self.record(peer, || {
-                    refused_by_pop3("POP3", None, user, reason, note.to_string())
-                });
-            }
+            Event::Pop3Refused(note, user) => self.pop3_refused(peer, &note, user),
             Event::Pop3Closed(session, reason, user) => {
-                let tally = session.tally();
-                metrics.pop3_retrieved(tally.retrieved);
-                tracing::info!(
-                    event = name::POP3_SESSION_CLOSED, session.id = %peer.session,
-                    client.address = %client, user = %or_empty(user), ending = reason.as_str(),
-                    listed = tally.listed, retrieved = tally.retrieved, removed = tally.removed,
-                    seconds = self.since(peer.accepted_at).as_secs_f64()
-                );
+                self.pop3_closed(peer, session, reason, user);
             }
         }
     }
@@ -293,6 +139,244 @@ impl Events {
             | LoginFailure::Overloaded
             | LoginFailure::Fault(_) => LoginRefusal::TryLater,
         }
+    }
+
+    fn login_failed(&self, peer: &Peer, user: &str, failure: &LoginFailure) {
+        self.metrics.login(self.protocol, Outcome::Failed);
+
+        let client = peer.address.ip();
+        match failure {
+            LoginFailure::Wrong(reason) => tracing::info!(
+                event = name::LOGIN_REFUSED, session.id = %peer.session,
+                client.address = %client, user, reason
+            ),
+            LoginFailure::TooMany(limit) => {
+                self.metrics.limited(*limit);
+                tracing::info!(
+                    event = name::LOGIN_REFUSED, session.id = %peer.session,
+                    client.address = %client, user, limit = limit.text()
+                );
+            }
+            LoginFailure::OldServer(error) => tracing::warn!(
+                event = name::LOGIN_REFUSED, session.id = %peer.session,
+                client.address = %client, user, error = %chain(error)
+            ),
+            LoginFailure::Ldap(error) => tracing::warn!(
+                event = name::LOGIN_REFUSED, session.id = %peer.session,
+                client.address = %client, user, error
+            ),
+            LoginFailure::Overloaded => tracing::warn!(
+                event = name::LOGIN_REFUSED, session.id = %peer.session,
+                client.address = %client, user, error = %PasswordError::Overloaded
+            ),
+            LoginFailure::Fault(error) => self.log_fault(peer, None, &**error),
+        }
+
+        // In SMTP, the reply to AUTH is recorded instead, as `SmtpRefused`.
+        if self.protocol == Protocol::Pop3 {
+            self.record(peer, || refused_login(user, failure));
+        }
+    }
+
+    fn too_many_sessions(&self, peer: &Peer, user: Option<&Address>) {
+        self.metrics.limited(Limit::SessionsPerAccount);
+
+        let client = peer.address.ip();
+        tracing::info!(
+            event = name::LOGIN_REFUSED, session.id = %peer.session,
+            client.address = %client, user = or_empty(user),
+            limit = Limit::SessionsPerAccount.text()
+        );
+    }
+
+    fn message_stored(
+        &self,
+        peer: &Peer,
+        begun_at: Moment,
+        message: Box<AcceptedMessage>,
+        copies: Vec<(MessageId, Vec<ResolvedRecipient>)>,
+    ) {
+        self.metrics
+            .message_accepted(Outcome::Ok, message.size, self.since(begun_at));
+
+        let named = message.recipients.iter().map(|to| to.named.as_ref());
+        let client = peer.address.ip();
+        tracing::info!(
+            event = name::SMTP_MESSAGE_STORED, session.id = %peer.session,
+            message.id = %message.message, client.address = %client,
+            mail.from = %message.reverse_path,
+            mail.to = %recipient_list(named), mail.size = message.size,
+            checks = (!message.checks.is_empty()).then(|| message.checks.join("; "))
+        );
+
+        // Each copy is a message of its own when it is fetched and removed.
+        for (id, recipients) in copies {
+            self.record(peer, || {
+                EventKind::Accepted(Box::new(AcceptedMessage {
+                    message: id,
+                    recipients,
+                    details: Some(MessageDetails {
+                        copy_of: Some(message.message),
+                        ..MessageDetails::default()
+                    }),
+                    ..(*message).clone()
+                }))
+            });
+        }
+        self.record(peer, || EventKind::Accepted(message));
+    }
+
+    fn message_not_stored(&self, peer: &Peer, begun_at: Moment, error: &StoreError) {
+        self.metrics
+            .message_accepted(Outcome::Failed, 0, self.since(begun_at));
+        // The refusals of a full store and of a removed mailbox say enough.
+        let full = ErrorKind::Unavailable(Reason::Full);
+        if error.kind() != full && error.kind() != ErrorKind::Missing {
+            self.log_fault(peer, None, error);
+        }
+    }
+
+    fn forward_withheld(&self, peer: &Peer, forward: Box<RemoteAttempt>) {
+        tracing::info!(
+            event = name::OUTBOUND_FAILED, message.id = %forward.message,
+            mail.from = %forward.reverse_path,
+            mail.to = %recipient_list(forward.recipients.iter().map(Some)),
+            reply = forward.reply
+        );
+        self.record(peer, || EventKind::Failed(forward));
+    }
+
+    fn sender_notified(&self, peer: &Peer, notice: Box<SenderNotice>) {
+        tracing::info!(
+            event = name::OUTBOUND_NOTIFIED, session.id = %peer.session,
+            message.id = %notice.message, report.id = %notice.report,
+            mail.from = %notice.reverse_path,
+            mail.to = %recipient_list(notice.recipients.iter().map(Some))
+        );
+        self.record(peer, || EventKind::Notified(notice));
+    }
+
+    fn vacation_replied(&self, peer: &Peer, notice: Box<SenderNotice>) {
+        self.metrics.vacation_replies_total.inc();
+        tracing::info!(
+            event = name::VACATION_REPLIED, session.id = %peer.session,
+            message.id = %notice.message, report.id = %notice.report,
+            mail.from = %notice.reverse_path,
+            mail.to = %recipient_list(notice.recipients.iter().map(Some))
+        );
+        self.record(peer, || EventKind::Notified(notice));
+    }
+
+    fn smtp_refused(
+        &self,
+        peer: &Peer,
+        note: cassmail_smtp::server::Note,
+        transaction: Option<&Transaction>,
+    ) {
+        self.count_refusal(&note, transaction);
+
+        let from = |transaction: &Transaction| transaction.sender.reverse_path.to_string();
+        let to = |transaction: &Transaction| {
+            recipient_list(transaction.recipients.iter().map(|to| to.named.as_ref()))
+        };
+        let client = peer.address.ip();
+        // One line per refusal: client, envelope, rule, reply, session.
+        tracing::info!(
+            event = name::SMTP_REFUSED, session.id = %peer.session,
+            client.address = %client, mail.from = transaction.map(from).unwrap_or_default(),
+            mail.to = transaction.map(to).unwrap_or_default(), refusal = %note
+        );
+
+        self.record(peer, || refused_by_smtp(note, transaction));
+    }
+
+    fn smtp_closed(
+        &self,
+        peer: &Peer,
+        session: &cassmail_smtp::server::Session,
+        reason: CloseReason,
+    ) {
+        let mut commands = 0;
+        let mut refused = 0;
+        for (verb, class, count) in session.reply_counts().iter() {
+            let verb = SmtpVerb::named(verb.as_str()).unwrap_or(SmtpVerb::Other);
+            let counter = self.metrics.smtp_commands_total.of(verb, label(class));
+            counter.inc_by(count.into());
+            commands += count;
+            if matches!(class, Class::TryLater | Class::Never) {
+                refused += count;
+            }
+        }
+
+        let client = peer.address.ip();
+        tracing::info!(
+            event = name::SMTP_SESSION_CLOSED, session.id = %peer.session,
+            client.address = %client, ending = reason.as_str(), commands, refused,
+            messages = session.messages(),
+            seconds = self.since(peer.accepted_at).as_secs_f64()
+        );
+    }
+
+    fn message_retrieved(&self, peer: &Peer, user: &LoggedIn, message: MessageId, octets: u64) {
+        self.record(peer, || EventKind::Retrieved {
+            of: MailboxMessage {
+                message,
+                account: user.id,
+                user: user.address.clone(),
+            },
+            octets,
+        });
+    }
+
+    fn messages_removed(
+        &self,
+        peer: &Peer,
+        user: &LoggedIn,
+        ids: &[MessageId],
+        result: Result<(), &StoreError>,
+    ) {
+        self.metrics.pop3_removed(Outcome::of(&result), ids.len());
+        if let Err(error) = result {
+            self.log_fault(peer, Some(&user.address), error);
+        } else if let Some(recorder) = &self.recorder {
+            let owner = (user.id, &user.address);
+            recorder.removed(Some(peer), ids, owner, RemovedBy::Owner);
+        }
+    }
+
+    fn pop3_refused(&self, peer: &Peer, note: &cassmail_pop3::Note, user: Option<&Address>) {
+        let reason = note.reject_reason();
+        let is_fault = [RejectReason::Fault, RejectReason::Indeterminate].contains(&reason);
+        self.metrics.refusal(self.protocol, !is_fault);
+
+        let client = peer.address.ip();
+        tracing::info!(
+            event = name::POP3_REFUSED, session.id = %peer.session,
+            client.address = %client, user = %or_empty(user), refusal = %note
+        );
+
+        self.record(peer, || {
+            refused_by_pop3("POP3", None, user, reason, note.to_string())
+        });
+    }
+
+    fn pop3_closed(
+        &self,
+        peer: &Peer,
+        session: &cassmail_pop3::Session,
+        reason: CloseReason,
+        user: Option<&Address>,
+    ) {
+        let tally = session.tally();
+        self.metrics.pop3_retrieved(tally.retrieved);
+
+        let client = peer.address.ip();
+        tracing::info!(
+            event = name::POP3_SESSION_CLOSED, session.id = %peer.session,
+            client.address = %client, user = %or_empty(user), ending = reason.as_str(),
+            listed = tally.listed, retrieved = tally.retrieved, removed = tally.removed,
+            seconds = self.since(peer.accepted_at).as_secs_f64()
+        );
     }
 
     fn count_refusal(&self, note: &cassmail_smtp::server::Note, of: Option<&Transaction>) {

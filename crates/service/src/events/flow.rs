@@ -1,7 +1,9 @@
-//! Decides which events of sessions say whether mail flows. Junk of strangers does not.
+//! Tells the status whether receiving, sending and fetching work, from the events of sessions.
+//! Refused junk from strangers does not count as a failure.
 
 use cassmail_mail::RejectReason;
 use cassmail_smtp::Verb;
+use cassmail_smtp::server::Note;
 use cassmail_telemetry::{FlowFailure, FlowVerdict, InboundPart, Protocol, chain};
 use cassmail_wire::Peer;
 
@@ -9,8 +11,8 @@ use super::{Event, Events};
 use crate::login::LoginFailure;
 use crate::smtp::Transaction;
 
-/// Refusals of users that a wrong setting can cause for all of them.
-const OF_SETTINGS: [RejectReason; 3] = [
+/// The reasons with which a wrong setting can refuse the mail of all users.
+const MISCONFIGURATION_REASONS: [RejectReason; 3] = [
     RejectReason::NotYours,
     RejectReason::TooMany,
     RejectReason::Filter,
@@ -19,13 +21,11 @@ const OF_SETTINGS: [RejectReason; 3] = [
 impl Events {
     /// Notes an event for the status.
     pub(super) fn note_flow(&self, peer: &Peer, event: &Event<'_>) {
-        let (metrics, now) = (&self.metrics, || self.clock.wall().as_secs());
-        let failure = |reason: String| FlowFailure {
-            reason,
-            is_general: false,
-        };
+        let metrics = &self.metrics;
+        let now = || self.clock.wall().as_secs();
         let fetch_failed = |reason| metrics.fetching.fail(peer.session, now(), failure(reason));
         let is_pop3 = self.protocol == Protocol::Pop3;
+
         match event {
             // Mail of users ends an alarm, but does not show that other servers get through.
             Event::MessageStored { message, .. }
@@ -34,29 +34,7 @@ impl Events {
             {
                 metrics.receiving.succeed(message.message, now());
             }
-            Event::SmtpRefused(note, transaction) => {
-                let reply = &note.reply;
-                // A stranger can send a message whose scan fails while the filter works.
-                let is_up = |part| metrics.inbound_failing.of(part).get() == 0;
-                let is_of_message = reply.reason() == RejectReason::Filter
-                    && is_up(InboundPart::Filter)
-                    && is_up(InboundPart::VirusScanner);
-                if reply.is_server_error()
-                    && !is_of_message
-                    && matches!(note.verb, Verb::Mail | Verb::Rcpt | Verb::Data | Verb::Bdat)
-                {
-                    let case = (peer.session, transaction.map(|open| open.id));
-                    metrics
-                        .receiving
-                        .fail(case, now(), failure(reply.to_string()));
-                } else if let Some(user) = transaction.and_then(Transaction::user)
-                    && OF_SETTINGS.contains(&reply.reason())
-                {
-                    metrics
-                        .sending
-                        .fail(user, now(), failure(reply.to_string()));
-                }
-            }
+            Event::SmtpRefused(note, transaction) => self.note_refusal(peer, note, *transaction),
             Event::Pop3Closed(.., Some(_)) => metrics.fetching.succeed(peer.session, now()),
             Event::StoreFailed(_, error) | Event::MessagesRemoved(.., Err(error)) if is_pop3 => {
                 fetch_failed(chain(*error).to_string());
@@ -66,5 +44,40 @@ impl Events {
             }
             _ => {}
         }
+    }
+
+    /// Counts an SMTP refusal against receiving or sending, if this server may be its cause.
+    fn note_refusal(&self, peer: &Peer, note: &Note, transaction: Option<&Transaction>) {
+        let metrics = &self.metrics;
+        let now = || self.clock.wall().as_secs();
+        let reply = &note.reply;
+
+        // A stranger can send a message whose scan fails while the filter works.
+        let is_up = |part| metrics.inbound_failing.of(part).get() == 0;
+        let is_caused_by_message = reply.reason() == RejectReason::Filter
+            && is_up(InboundPart::Filter)
+            && is_up(InboundPart::VirusScanner);
+        let is_mail_command =
+            matches!(note.verb, Verb::Mail | Verb::Rcpt | Verb::Data | Verb::Bdat);
+
+        if reply.is_server_error() && !is_caused_by_message && is_mail_command {
+            let case = (peer.session, transaction.map(|transaction| transaction.id));
+            metrics
+                .receiving
+                .fail(case, now(), failure(reply.to_string()));
+        } else if let Some(user) = transaction.and_then(Transaction::user)
+            && MISCONFIGURATION_REASONS.contains(&reply.reason())
+        {
+            metrics
+                .sending
+                .fail(user, now(), failure(reply.to_string()));
+        }
+    }
+}
+
+fn failure(reason: String) -> FlowFailure {
+    FlowFailure {
+        reason,
+        is_general: false,
     }
 }
