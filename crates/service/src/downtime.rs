@@ -1,5 +1,5 @@
-//! Tells the log, the status and the postmaster when waiting mail may have expired, since no node
-//! has run for too long. The start from an old snapshot looks the same.
+//! Tells the log, the status and the postmaster when waiting mail may have expired, because all
+//! nodes were down for too long. A start from an old snapshot looks the same.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,17 +15,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::smtp::{AutomaticMessage, SmtpService};
 
-/// The keys of the items: when a node has last run, in seconds since 1970, and a [`Downtime`].
+/// Key of the item that says when a node last ran, in seconds since 1970.
 const LAST_RUN: &str = "last-run";
+
+/// Key of the item with the latest [`Downtime`].
 const NOTICE: &str = "notice";
 
-/// Time between two looks at the wall clock, which also shows that the machine was suspended.
+/// How often the wall clock is read. A jump also reveals that the machine was suspended.
 const TICK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A node counts as having run after this many ticks: then it has taken over and renewed the queue.
 const MIN_TICKS: u32 = 5;
 
-/// Time between two records of a running node.
+/// How often a node records that it is running.
 const RECORD_INTERVAL: Duration = Duration::from_hours(1);
 
 /// How long the status shows a downtime.
@@ -57,7 +59,11 @@ impl Downtime {
     /// The downtime of the last two weeks in which mail may have expired, if there was one.
     pub async fn recent(store: &dyn Store, now: UnixTime) -> StoreResult<Option<Self>> {
         let last: Option<Self> = ItemSet::Downtime.get(store, NOTICE).await?;
-        Ok(last.filter(|it| now.since(UnixTime::from_secs(it.ended_at)) < NOTICE_TTL))
+        Ok(last.filter(|downtime| downtime.time_since_end(now) < NOTICE_TTL))
+    }
+
+    fn time_since_end(&self, now: UnixTime) -> Duration {
+        now.since(UnixTime::from_secs(self.ended_at))
     }
 }
 
@@ -68,27 +74,27 @@ impl SmtpService {
         for tick in 0..u32::MAX {
             let now = self.clock.wall();
             let is_due = now.as_secs().abs_diff(recorded_at) >= RECORD_INTERVAL.as_secs();
-            // Errors of the store are reported by those who need it for mail.
+            // Store errors are not logged here: the mail services report them.
             if is_due
                 && self.report_downtime(expiry, now).await.is_ok()
                 && tick >= MIN_TICKS
-                && ItemSet::Downtime
-                    .put(&*self.store, LAST_RUN, &now.as_secs())
-                    .await
-                    .is_ok()
+                && self.record_run(now).await.is_ok()
             {
                 recorded_at = now.as_secs();
             }
+
             self.clock.sleep(TICK_INTERVAL).await;
         }
     }
 
+    /// Logs and stores a new downtime, and mails a recent downtime that was not mailed yet.
     async fn report_downtime(&self, expiry: QueueExpiry, now: UnixTime) -> StoreResult<()> {
-        let (store, set) = (&*self.store, ItemSet::Downtime);
+        let store = &*self.store;
         let last_run = self.last_run(now).await?;
         let mut notice = Downtime::recent(store, now).await?;
+
         let is_known =
-            notice.is_some_and(|it| now.since(UnixTime::from_secs(it.ended_at)) < RECORD_INTERVAL);
+            notice.is_some_and(|downtime| downtime.time_since_end(now) < RECORD_INTERVAL);
         if now.since(last_run) > expiry.downtime && !is_known {
             let downtime = Downtime {
                 began_at: last_run.as_secs(),
@@ -97,35 +103,43 @@ impl SmtpService {
                 is_mailed: false,
             };
             tracing::error!(event = event::OUTBOUND_QUEUE_EXPIRED, "{downtime}");
-            set.put(store, NOTICE, &downtime).await?;
+            ItemSet::Downtime.put(store, NOTICE, &downtime).await?;
             notice = Some(downtime);
         }
-        if let Some(mut unmailed) = notice.filter(|it| !it.is_mailed)
-            && let Ok(true) = self.mail_to_postmaster(unmailed).await
+
+        if let Some(mut downtime) = notice.filter(|downtime| !downtime.is_mailed)
+            && let Ok(true) = self.mail_to_postmaster(downtime).await
         {
-            unmailed.is_mailed = true;
-            set.put(store, NOTICE, &unmailed).await?;
+            downtime.is_mailed = true;
+            ItemSet::Downtime.put(store, NOTICE, &downtime).await?;
         }
         Ok(())
     }
 
-    /// The first start makes the record at once, since the node may not run for long.
+    /// When a node last ran. The first start records `now` at once, since the node may stop soon.
     async fn last_run(&self, now: UnixTime) -> StoreResult<UnixTime> {
         if let Some(seconds) = ItemSet::Downtime.get(&*self.store, LAST_RUN).await? {
             return Ok(UnixTime::from_secs(seconds));
         }
-        ItemSet::Downtime
-            .put(&*self.store, LAST_RUN, &now.as_secs())
-            .await?;
+        self.record_run(now).await?;
         Ok(now)
     }
 
-    /// False if there is no postmaster.
+    async fn record_run(&self, now: UnixTime) -> StoreResult<()> {
+        ItemSet::Downtime
+            .put(&*self.store, LAST_RUN, &now.as_secs())
+            .await
+    }
+
+    /// Mails the notice of a downtime. Returns false if there is no postmaster.
     async fn mail_to_postmaster(&self, downtime: Downtime) -> StoreResult<bool> {
         let Some((to, destinations)) = self.directory.find_postmaster().await? else {
             return Ok(false);
         };
-        let (id, hostname, postmaster) = (self.mint(), &self.options.hostname, to.canonical());
+
+        let id = self.mint();
+        let hostname = &self.options.hostname;
+        let postmaster = to.canonical();
         let text = format!(
             "Return-Path: <>\r\nDate: {date}\r\nFrom: Mail Delivery System <{postmaster}>\r\n\
              To: <{postmaster}>\r\nSubject: Waiting mail may have expired\r\n\
@@ -133,6 +147,7 @@ impl SmtpService {
              {downtime}\r\n\r\nAsk your users to check whether such mail has arrived.\r\n",
             date = date(self.clock.wall()),
         );
+
         let message = AutomaticMessage {
             id,
             text: text.into(),

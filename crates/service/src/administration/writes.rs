@@ -2,46 +2,46 @@
 
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::directory::{AddressEntry, Change, Credentials, DomainEntry, Profile};
-use cassmail_store::{ErrorKind, Feature, Records as _, StoreResult};
+use cassmail_store::{ErrorKind, Feature, Records as _, StoreError, StoreResult};
 
 use super::accounts::missing_is;
 use super::{AdminResult, Administration, AdministrationError};
 
 impl Administration {
-    /// Changes the account that was read.
+    /// Changes the profile of an account. `last_read` is the profile on which the change is based.
     pub(crate) async fn change_profile(
         &self,
-        (id, seen): (AccountId, &Profile),
+        id: AccountId,
+        last_read: &Profile,
         change: Change<Profile>,
     ) -> AdminResult<()> {
-        let changed = self
-            .store
-            .change_profile(id, self.guard_profile(seen, change));
-        of_account(&seen.address, self.changed(changed.await))
+        let change = self.guard_profile(last_read, change);
+        let result = self.changed(self.store.change_profile(id, change).await);
+        result.map_err(|error| account_error(&last_read.address, error))
     }
 
     /// Changes the credentials of an account, and ends the sessions that they no longer allow.
     pub(super) async fn change_credentials(
         &self,
-        (id, seen): (AccountId, &Profile),
+        id: AccountId,
+        last_read: &Profile,
         change: Change<Credentials>,
     ) -> AdminResult<()> {
-        let changed = self
-            .store
-            .change_credentials(id, self.guard_credentials(change));
-        let changed = changed.await;
+        let change = self.guard_credentials(change);
+        let result = self.store.change_credentials(id, change).await;
+
         self.open_logins.check(id).await;
-        of_account(&seen.address, changed)
+        result.map_err(|error| account_error(&last_read.address, error))
     }
 
-    /// Changes the domain that was read.
+    /// Changes the settings of a domain.
     pub(super) async fn change_domain(
         &self,
         DomainEntry { name, .. }: &DomainEntry,
         change: Change<DomainEntry>,
     ) -> AdminResult<()> {
-        let changed = self.changed(self.store.change_record(name, change).await);
-        missing_is(changed, || AdministrationError::NoSuchDomain(name.clone()))
+        let result = self.changed(self.store.change_record(name, change).await);
+        missing_is(result, || AdministrationError::NoSuchDomain(name.clone()))
     }
 
     /// Changes the alias that is stored with this spelling.
@@ -50,10 +50,8 @@ impl Administration {
         address: &Address,
         change: Change<AddressEntry>,
     ) -> AdminResult<()> {
-        let changed = self.changed(self.store.change_alias(address.clone(), change).await);
-        missing_is(changed, || {
-            AdministrationError::NoSuchAlias(address.clone())
-        })
+        let result = self.changed(self.store.change_alias(address.clone(), change).await);
+        missing_is(result, || AdministrationError::NoSuchAlias(address.clone()))
     }
 
     /// Whether several nodes share the store, and it merges their changes setting by setting.
@@ -63,10 +61,10 @@ impl Administration {
     }
 }
 
-fn of_account(address: &Address, changed: StoreResult<()>) -> AdminResult<()> {
-    changed.map_err(|error| match error.kind() {
+fn account_error(address: &Address, error: StoreError) -> AdministrationError {
+    match error.kind() {
         ErrorKind::Missing => AdministrationError::NoSuchAccount(address.clone()),
         ErrorKind::Conflict => AdministrationError::ConcurrentChange(address.clone()),
         _ => error.into(),
-    })
+    }
 }

@@ -1,4 +1,4 @@
-//! Restores messages of the trash. They stay there until they expire.
+//! Restores messages from the trash. The originals stay in the trash until they expire.
 
 use std::collections::BTreeSet;
 
@@ -12,26 +12,26 @@ use crate::administration::{AdminResult, AdministrationError};
 /// Which messages of the trash are restored.
 #[derive(Debug, Clone, Default)]
 pub struct TrashRestore {
-    /// Only those with these IDs; without any, all.
+    /// The IDs of the messages to restore; empty for all messages.
     pub ids: BTreeSet<MessageId>,
-    /// Only those that were removed at this time or later.
+    /// Restores only messages that were removed at this time or later.
     pub since: UnixTime,
-    /// Whether nothing is changed.
+    /// Whether to only report what would be restored.
     pub is_dry_run: bool,
 }
 
-/// What became of the messages. Each counts once, however often it was restored and removed.
+/// The result of a restore. A message counts once, however often it was restored and removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrashRestoreReport {
-    /// How many were restored now, or would be without a dry run.
+    /// How many messages were restored now, or would be without a dry run.
     pub restored: u64,
-    /// Their size, which the store needs once more.
+    /// Bytes that the restored copies take.
     pub octets: u64,
-    /// How many the mailbox has from an earlier restore.
+    /// How many messages the mailbox already has from an earlier restore.
     pub present: u64,
-    /// Those whose text is no longer in the trash.
+    /// Messages whose text is no longer in the trash.
     pub gone: Vec<MessageId>,
-    /// Those that cannot be read.
+    /// Messages that cannot be read.
     pub damaged: Vec<MessageId>,
 }
 
@@ -40,34 +40,40 @@ impl Importer {
     pub async fn restore_trash(
         &self,
         address: &Address,
-        wanted: &TrashRestore,
+        selection: &TrashRestore,
     ) -> AdminResult<TrashRestoreReport> {
         let (account, ..) = self.administration.account(address).await?;
         let store = &*self.administration.store;
-        let (mut pages, mut entries) = (trash_pages(store, account), Vec::new());
-        let mut unknown = wanted.ids.clone();
+
+        let mut pages = trash_pages(store, account);
+        let mut entries = Vec::new();
+        let mut missing_ids = selection.ids.clone();
         while let Some(mut page) = pages.try_next().await? {
-            page.retain(|entry| wanted.ids.is_empty() || unknown.remove(&entry.key.id));
-            page.retain(|entry| entry.times.removed_at >= wanted.since);
+            page.retain(|entry| selection.ids.is_empty() || missing_ids.remove(&entry.key.id));
+            page.retain(|entry| entry.times.removed_at >= selection.since);
             entries.append(&mut page);
         }
-        if let Some(&id) = unknown.first() {
+        if let Some(&id) = missing_ids.first() {
             return Err(AdministrationError::NotInTrash(address.clone(), id));
         }
+
         entries.sort_by_key(|entry| entry.key.id);
-        let (keys, saved): (Vec<_>, Vec<_>) = entries
+        let (keys, messages): (Vec<_>, Vec<_>) = entries
             .into_iter()
-            .map(|one| (one.key, one.message))
+            .map(|entry| (entry.key, entry.message))
             .unzip();
-        let open = |place: usize| store.open_trashed(account, keys[place]);
+        let open = |index: usize| store.open_trashed(account, keys[index]);
         let request = RestoreRequest {
             again: true,
-            is_dry_run: wanted.is_dry_run,
+            is_dry_run: selection.is_dry_run,
             ..RestoreRequest::default()
         };
-        let outcomes = self.restore_from(address, &saved, &open, &request).await?;
+        let outcomes = self
+            .restore_from(address, &messages, &open, &request)
+            .await?;
+
         let mut report = TrashRestoreReport::default();
-        for (message, outcome) in saved.iter().zip(outcomes) {
+        for (message, outcome) in messages.iter().zip(outcomes) {
             match outcome {
                 RestoreOutcome::Restored => {
                     report.restored += 1;

@@ -137,7 +137,7 @@ impl Importer {
             .set(true)
             .and(Profile::HAS_OLD_MAILBOX.set(true));
         self.administration
-            .change_profile((account, &profile), change.by(Author::Server))
+            .change_profile(account, &profile, change.by(Author::Server))
             .await
     }
 
@@ -242,7 +242,7 @@ impl Importer {
             // It wins over another node that is just closing the mailbox, whose import is done.
             let change = Profile::AWAITS_IMPORT.set(false);
             self.administration
-                .change_profile((account, &profile), change)
+                .change_profile(account, &profile, change)
                 .await?;
             profile.awaits_import = false;
         }
@@ -335,7 +335,7 @@ impl Importer {
         }
         .into_change();
         self.administration
-            .change_profile((account, &profile), change.by(Author::Server))
+            .change_profile(account, &profile, change.by(Author::Server))
             .await
     }
 

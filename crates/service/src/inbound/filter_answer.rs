@@ -4,19 +4,22 @@ use serde_json::Value;
 
 use super::decision::Content;
 
-/// rspamd's default `task_timeout`. It then answers with what it has, and does not say so.
+/// rspamd's default `task_timeout`. After it, rspamd returns partial results without saying so.
 const TASK_TIMEOUT_SECONDS: f64 = 8.0;
 
-/// Maximum size of all header fields that are taken from an answer, and of one of their lines.
+/// Maximum size of all header fields that are taken from an answer, in bytes.
 const MAX_FIELDS_SIZE: usize = 16 * 1024;
+
+/// Maximum number of characters in one line of a proposed header field.
 const MAX_LINE_LENGTH: usize = 900;
 
 /// What the content filter wants done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FilterAction {
     Deliver(Content),
-    /// With a text for the sender, perhaps.
+    /// Answer 4xx, with the filter's text for the sender if it gave one.
     Defer(Option<String>),
+    /// Answer 5xx, with the filter's text for the sender if it gave one.
     Reject(Option<String>),
 }
 
@@ -24,9 +27,9 @@ pub(super) enum FilterAction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilterAnswer {
     pub(super) action: FilterAction,
-    /// The header fields that it proposes, with their line ends.
+    /// The header fields that the filter proposes, with their line ends.
     pub fields: String,
-    /// Its action and score, for the message trace.
+    /// The filter's action and score, for the message trace.
     pub(super) summary: String,
     pub(super) has_scanner_failed: bool,
     /// Whether checks may have been cut short, as by a scanner that hangs.
@@ -38,6 +41,7 @@ impl FilterAnswer {
     pub fn parse(json: &[u8]) -> Option<Self> {
         // Symbols repeat parts of the message, in any encoding.
         let answer: Value = serde_json::from_str(&String::from_utf8_lossy(json)).ok()?;
+
         let name = answer["action"].as_str()?;
         let text = answer["messages"]["smtp_message"]
             .as_str()
@@ -46,16 +50,18 @@ impl FilterAnswer {
             "no action" | "greylist" => FilterAction::Deliver(Content::Clean),
             "soft reject" => FilterAction::Defer(text),
             "reject" => FilterAction::Reject(text),
-            // Nothing is hidden here.
+            // cassmail never drops mail silently, and has no quarantine.
             "discard" | "quarantine" => FilterAction::Deliver(Content::Dangerous),
             _ => FilterAction::Deliver(Content::Spam),
         };
-        let word = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
-        let name: String = name.chars().take(30).map(word).collect();
+
+        let sanitize = |c: char| if c.is_ascii_alphanumeric() { c } else { '-' };
+        let name: String = name.chars().take(30).map(sanitize).collect();
         let score = answer["score"]
             .as_f64()
             .unwrap_or_default()
             .clamp(-1e6, 1e6);
+
         Some(Self {
             action,
             fields: proposed_fields(&answer["milter"]["add_headers"]),
@@ -66,44 +72,55 @@ impl FilterAnswer {
     }
 }
 
-/// A failed virus scan is only a symbol without points, whose name the administrator chooses but
-/// for its end. Its group tells it from a failed look-up in a block list.
+/// Whether the virus scan failed. rspamd only reports a symbol with a score of 0, whose
+/// configurable name ends in `_FAIL`. A failed block list lookup looks the same, but does not add
+/// the group `antivirus`.
 fn has_scanner_failed(answer: &Value) -> bool {
     let mut symbols = answer["symbols"].as_object().into_iter().flatten();
     answer["groups"]["antivirus"].is_object()
         && symbols.any(|(name, symbol)| name.ends_with("_FAIL") && symbol["score"] == 0.0)
 }
 
-/// Only `X-Spam*` is taken, and not the flag: that follows the rules of the recipient.
+/// The header fields that are accepted from rspamd's `add_headers`, with their line ends.
 fn proposed_fields(proposals: &Value) -> String {
     let mut fields = String::new();
     for (name, proposal) in proposals.as_object().into_iter().flatten() {
-        let lower = name.to_ascii_lowercase();
-        let is_name =
-            name.len() < 80 && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
-        if !is_name || !lower.starts_with("x-spam") || lower == "x-spam-flag" {
+        if !is_allowed_field(name) {
             continue;
         }
+
         let values = proposal
             .as_array()
-            .map_or(std::slice::from_ref(proposal), Vec::as_slice);
-        for value in values
+            .map_or(std::slice::from_ref(proposal), Vec::as_slice)
             .iter()
-            .filter_map(|one| one.as_str().or(one["value"].as_str()))
-        {
-            let printable = |c| if matches!(c, ' '..='~') { c } else { '?' };
-            let shown = |line: &str| line.chars().take(MAX_LINE_LENGTH).map(printable).collect();
-            let lines = value.lines().map(str::trim).filter(|line| !line.is_empty());
-            let field = format!(
-                "{name}: {}\r\n",
-                lines.map(shown).collect::<Vec<String>>().join("\r\n\t")
-            );
+            .filter_map(|entry| entry.as_str().or(entry["value"].as_str()));
+        for value in values {
+            let field = folded_field(name, value);
             if fields.len() + field.len() <= MAX_FIELDS_SIZE {
                 fields.push_str(&field);
             }
         }
     }
     fields
+}
+
+/// Only `X-Spam*` is allowed, except `X-Spam-Flag`, which the rules of the recipient decide.
+fn is_allowed_field(name: &str) -> bool {
+    let is_valid = name.len() < 80 && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-');
+    let name = name.to_ascii_lowercase();
+    is_valid && name.starts_with("x-spam") && name != "x-spam-flag"
+}
+
+/// A header field in printable ASCII. Its lines are folded, so the value cannot begin a new field.
+fn folded_field(name: &str, value: &str) -> String {
+    let printable = |c| if matches!(c, ' '..='~') { c } else { '?' };
+    let lines: Vec<String> = value
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty())
+        .map(|line| line.chars().take(MAX_LINE_LENGTH).map(printable).collect())
+        .collect();
+    format!("{name}: {}\r\n", lines.join("\r\n\t"))
 }
 
 #[cfg(test)]
@@ -126,6 +143,7 @@ mod tests {
             let json = format!(r#"{{"action":"{name}","messages":{{"smtp_message":"why"}}}}"#);
             assert_eq!(FilterAnswer::parse(json.as_bytes()).unwrap().action, action);
         }
+
         for json in [
             "",
             "pong",
@@ -143,6 +161,7 @@ mod tests {
             "Authentication-Results":"mx; spf=pass", "X-Spam-Flag":"NO", "X-Spam: a\r\nTo":"b",
             "X-Spam-Level":[{"value":"*","order":1},"**"],
             "X-Spamd-Result":{"value":"one\n\ttwo\r\n\r\nFrom: boss\rx"}}}}"#;
+
         assert_eq!(
             FilterAnswer::parse(json).unwrap().fields,
             "X-Spam-Level: *\r\nX-Spam-Level: **\r\n\

@@ -13,13 +13,13 @@ use crate::policy::retention::TrustedClock;
 /// The longest time for which the trash keeps a message.
 pub const MAX_TRASH_DAYS: u16 = 365;
 
-/// New days apply on all nodes within this time.
+/// How long the days are cached, and so how long a change takes to reach all nodes.
 const DAYS_TTL: Duration = Duration::from_secs(10);
 
-/// The time between two reads in the background, which spare sessions theirs.
+/// How often the days are read in the background, so that sessions find them in the cache.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(8);
 
-/// How long a removal waits for new days if it knows the last ones.
+/// How long a removal waits for the store before it uses expired cached days.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Removes messages for their owners.
@@ -27,8 +27,16 @@ pub(crate) struct TrashPolicy {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     trusted_clock: Arc<TrustedClock>,
-    /// When the last read began, and its result.
-    known: Mutex<Option<(Moment, Option<u16>)>>,
+    cache: Mutex<Option<CachedDays>>,
+}
+
+/// The setting of the trash, as it was last read from the store.
+#[derive(Clone, Copy)]
+struct CachedDays {
+    /// None if the trash was never on.
+    days: Option<u16>,
+    /// When the read began.
+    read_at: Moment,
 }
 
 impl TrashPolicy {
@@ -41,11 +49,11 @@ impl TrashPolicy {
             store,
             clock,
             trusted_clock,
-            known: Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 
-    /// Removes messages. If the days could never be read, it fails, and the messages stay.
+    /// Removes messages. Fails and leaves them in the mailbox if the days were never read.
     pub(crate) async fn remove(
         &self,
         account: AccountId,
@@ -55,6 +63,7 @@ impl TrashPolicy {
         let Some(days @ 1..) = self.days().await? else {
             return self.store.remove(account, ids, timeout).await;
         };
+
         let removed_at = self.trusted_clock.message_time();
         let kept_until = removed_at.after(duration_of(days));
         let times = TrashTimes {
@@ -64,13 +73,16 @@ impl TrashPolicy {
         self.store.trash(account, ids, times, timeout).await
     }
 
-    /// The days; none if the trash was never on.
+    /// For how many days the trash keeps messages; none if the trash was never on.
     pub(crate) async fn days(&self) -> StoreResult<Option<u16>> {
-        let known = *self.known.lock();
-        match known {
-            Some((read_at, days)) if self.clock.now().since(read_at) < DAYS_TTL => Ok(days),
-            // The replicas of this one item must not stop the removals of all mailboxes.
-            Some((_, days)) => tokio::select! {
+        let cache = *self.cache.lock();
+        match cache {
+            Some(CachedDays { days, read_at }) if self.clock.now().since(read_at) < DAYS_TTL => {
+                Ok(days)
+            }
+            // If the read is slow or fails, use the cached days: otherwise the replicas of one
+            // item could stop the removals in all mailboxes.
+            Some(CachedDays { days, .. }) => tokio::select! {
                 biased;
                 read = self.read_days() => Ok(read.unwrap_or(days)),
                 () = self.clock.sleep(READ_TIMEOUT) => Ok(days),
@@ -79,18 +91,22 @@ impl TrashPolicy {
         }
     }
 
-    /// The days as the store has them now.
+    /// Reads the days from the store, and caches them unless a later read has finished first.
     pub(crate) async fn read_days(&self) -> StoreResult<Option<u16>> {
         let begun_at = self.clock.now();
         let days = trash_days(&*self.store).await?;
-        let mut known = self.known.lock();
-        if known.is_none_or(|(read_at, _)| read_at <= begun_at) {
-            *known = Some((begun_at, days));
+
+        let mut cache = self.cache.lock();
+        if cache.is_none_or(|entry| entry.read_at <= begun_at) {
+            *cache = Some(CachedDays {
+                days,
+                read_at: begun_at,
+            });
         }
         Ok(days)
     }
 
-    /// Keeps the days current. Errors of the store are reported by those who need it.
+    /// Refreshes the cached days. Store errors are not logged here: the mail services report them.
     pub(crate) async fn run(self: Arc<Self>) {
         loop {
             self.clock.sleep(REFRESH_INTERVAL).await;

@@ -22,14 +22,15 @@ async fn with_trash() -> (TestNode, Script) {
     let node = TestNode::over(Arc::new(store), MaildropLock::Shared).await;
     node.administration.set_trash_days(14).await.unwrap();
     pass(&node.retention_worker).await;
+
     node.deliver(&[BOB], "Subject: results\r\n\r\nfine\r\n")
         .await;
     script.restart();
     (node, script)
 }
 
-/// Whether Bob has removed his first message.
-async fn quit(node: &TestNode) -> bool {
+/// Removes Bob's first message over POP3; returns whether that succeeded.
+async fn remove_first(node: &TestNode) -> bool {
     let input = format!("USER bob\r\nPASS {PASSWORD}\r\nDELE 1\r\nQUIT\r\n");
     !node.pop3(input.as_bytes()).await.contains("-ERR")
 }
@@ -42,9 +43,9 @@ async fn restore(node: &TestNode) -> TrashRestoreReport {
         .unwrap()
 }
 
-async fn trashed(node: &TestNode, of: &str) -> u64 {
+async fn trashed(node: &TestNode, account: &str) -> u64 {
     node.administration
-        .trash_usage(Some(&address(of)), Purge::All)
+        .trash_usage(Some(&address(account)), Purge::All)
         .await
         .unwrap()
         .messages
@@ -54,8 +55,9 @@ async fn trashed(node: &TestNode, of: &str) -> u64 {
 async fn a_message_that_is_restored_and_removed_again_and_again_comes_once_each_time() {
     let (node, _) = with_trash().await;
     let original = node.maildrop(BOB).await;
+
     for _ in 0..5 {
-        assert!(quit(&node).await);
+        assert!(remove_first(&node).await);
         for expected in [(1, 0), (0, 1)] {
             let report = restore(&node).await;
             assert_eq!((report.restored, report.present), expected);
@@ -68,10 +70,11 @@ async fn a_message_that_is_restored_and_removed_again_and_again_comes_once_each_
 async fn a_second_restore_or_a_purge_at_any_step_of_a_restore_leaves_at_most_one_copy() {
     for (step, purges) in (1..30).flat_map(|step| [(step, false), (step, true)]) {
         let (node, script) = with_trash().await;
-        assert!(quit(&node).await);
+        assert!(remove_first(&node).await);
+
         script.restart();
         let barrier = script.hold(At::Operation(step), Side::Before);
-        let other = async {
+        let interference = async {
             let_others_work().await;
             if script.operations() == step && purges {
                 node.administration
@@ -84,26 +87,30 @@ async fn a_second_restore_or_a_purge_at_any_step_of_a_restore_leaves_at_most_one
             }
             barrier.open();
         };
-        let (report, ()) = tokio::join!(restore(&node), other);
+        let (report, ()) = tokio::join!(restore(&node), interference);
+
         let mailbox = node.administration.mailbox(&address(BOB)).await.unwrap();
         let expected = if purges { report.restored } else { 1 };
         assert_eq!(mailbox.usage.messages, expected, "{step} {purges}");
     }
 }
 
-/// A restored message is an imported one, whose removal is noted first.
+/// A restored message counts as imported, so its removal has an additional step: it is recorded
+/// first.
 #[tokio::test]
 async fn whichever_step_of_a_session_fails_the_next_login_leaves_the_message_listed_or_trashed() {
     for step in 1..20 {
         let (node, script) = with_trash().await;
-        assert!(quit(&node).await);
+        assert!(remove_first(&node).await);
         restore(&node).await;
         node.advance(DAY);
+
         script.restart();
         let failure = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
         script.fail(At::Operation(step), failure);
-        quit(&node).await;
+        remove_first(&node).await;
         assert_eq!(script.operations_of(Verb::Remove), 0);
+
         script.restart();
         let mailbox = node.administration.mailbox(&address(BOB)).await.unwrap();
         assert_eq!(
@@ -119,9 +126,10 @@ async fn mail_expires_after_its_own_days_whatever_the_clock_does() {
     for jump in [0, 20, 2000] {
         let (node, _) = with_trash().await;
         node.advance(DAY * 3);
-        assert!(quit(&node).await);
+        assert!(remove_first(&node).await);
         node.administration.set_trash_days(0).await.unwrap();
         *node.clock.wrong_by.lock() = SignedDuration::from_hours(24 * jump);
+
         for day in 0..16 {
             pass(&node.retention_worker).await;
             assert_eq!(
@@ -137,18 +145,21 @@ async fn mail_expires_after_its_own_days_whatever_the_clock_does() {
 #[tokio::test]
 async fn new_days_apply_on_another_node_and_removals_by_administrators_are_permanent() {
     let (node, _) = with_trash().await;
-    let (other, bob) = (TestNode::beside(&node), address(BOB));
+    let other = TestNode::beside(&node);
+    let bob = address(BOB);
+
     let id = other.administration.messages(&bob, None, 1).await.unwrap()[0].id;
     other
         .administration
         .remove_messages(&bob, vec![id])
         .await
         .unwrap();
+
     for (days, expected) in [(0, 0), (1, 1), (0, 1)] {
         other.administration.set_trash_days(days).await.unwrap();
         node.advance(Duration::from_secs(10));
         node.deliver(&[BOB], "\r\n").await;
-        assert!(quit(&node).await);
+        assert!(remove_first(&node).await);
         assert_eq!(trashed(&node, BOB).await, expected);
     }
 }
@@ -156,14 +167,17 @@ async fn new_days_apply_on_another_node_and_removals_by_administrators_are_perma
 #[tokio::test]
 async fn the_trash_follows_a_renamed_account_and_not_its_address() {
     let (node, _) = with_trash().await;
-    let (bob, robert) = (address(BOB), "robert@here.example");
-    assert!(quit(&node).await);
+    let bob = address(BOB);
+    let robert = "robert@here.example";
+    assert!(remove_first(&node).await);
+
     node.administration
         .rename_account(&bob, &address(robert))
         .await
         .unwrap();
     node.administration.remove_alias(&bob).await.unwrap();
     node.add_account(BOB).await;
+
     assert_eq!(
         (trashed(&node, BOB).await, trashed(&node, robert).await),
         (0, 1)
@@ -176,6 +190,7 @@ async fn while_the_days_cannot_be_read_the_last_known_ones_apply() {
     node.advance(DAY);
     let failure = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
     script.fail(At::Every(Verb::Items), failure);
-    assert!(quit(&node).await);
+
+    assert!(remove_first(&node).await);
     assert_eq!(trashed(&node, BOB).await, 1);
 }

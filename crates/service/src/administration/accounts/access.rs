@@ -1,6 +1,6 @@
 //! Withdraws logins: disables accounts and domains, switches logins off, and ends sessions.
 //!
-//! The sessions of this node end with the change, those of other nodes at their next check.
+//! Sessions on this node end with the change. Other nodes end their sessions at their next check.
 
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::directory::{AccountState, Author, Change, DomainEntry, Profile};
@@ -23,6 +23,7 @@ impl Administration {
         if !are_allowed {
             self.check_all_nodes_know(NewerSetting::LoginsOff).await?;
         }
+
         let change = Profile::LOGINS_DISABLED.set(!are_allowed);
         self.change_access(address, change, !are_allowed).await
     }
@@ -35,25 +36,28 @@ impl Administration {
             self.check_all_nodes_know(NewerSetting::DisabledDomain)
                 .await?;
         }
-        let changed = self
+
+        let result = self
             .change_domain(&entry, DomainEntry::IS_DISABLED.set(is_disabled))
             .await;
         self.open_logins.check_all().await;
-        changed
+        result
     }
 
     /// Ends all open sessions of an account, on all nodes. New logins stay possible.
     pub async fn end_sessions(&self, address: &Address) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
+
         let mut change = Change::end_sessions(getrandom::u64()?);
         if !self.store.all_nodes_know(Feature::SettingChanges).await? {
             // The credentials are written whole, which must not undo a new password.
             change = change.by(Author::User);
         }
-        self.change_credentials((id, &profile), change).await
+
+        self.change_credentials(id, &profile, change).await
     }
 
-    /// Changes an account, and ends the sessions that it no longer allows.
+    /// Changes an account, and ends the sessions that the account no longer allows.
     async fn change_access(
         &self,
         address: &Address,
@@ -62,16 +66,19 @@ impl Administration {
     ) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
         if !locks_out && !profile.allows_logins() {
-            // Those that another data center has opened during a cut must not work again.
+            // Page sessions that another data center opened during a network partition must not
+            // become valid when logins are allowed again.
             self.end_page_sessions(id).await?;
         }
-        let changed = self.change_profile((id, &profile), change).await;
+
+        let result = self.change_profile(id, &profile, change).await;
         self.open_logins.check(id).await;
-        if changed.is_ok() && locks_out {
-            // Sessions of the page that stay after an error are refused as long as logins are.
+
+        if result.is_ok() && locks_out {
+            // An error is harmless: page sessions are refused while logins are disabled.
             let _ = self.end_page_sessions(id).await;
         }
-        changed
+        result
     }
 
     async fn end_page_sessions(&self, id: AccountId) -> StoreResult<()> {

@@ -65,7 +65,7 @@ impl Administration {
         let change = Profile::DEPUTIES
             .remove(same)
             .and(Profile::DEPUTIES.add([&new]));
-        self.change_profile((id, &profile), change).await
+        self.change_profile(id, &profile, change).await
     }
 
     /// Ends the copies for a deputy.
@@ -77,7 +77,7 @@ impl Administration {
             let deputy = deputy.clone();
             return Err(AdministrationError::NoSuchDeputy(deputy, profile.address));
         }
-        self.change_profile((id, &profile), Profile::DEPUTIES.remove(&meant))
+        self.change_profile(id, &profile, Profile::DEPUTIES.remove(&meant))
             .await
     }
 

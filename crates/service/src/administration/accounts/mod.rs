@@ -216,7 +216,7 @@ impl Administration {
                 let change = Profile::LOGINS_DISABLED
                     .set(true)
                     .and(Profile::STATE.set(request.state));
-                self.change_profile((id, &profile), change).await
+                self.change_profile(id, &profile, change).await
             }
             (Err(error), _) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
@@ -347,7 +347,7 @@ impl Administration {
             .await?;
         let change = Change::set_password(new, getrandom::u64()?, self.clock.wall())
             .only_if(move |stored| stored.uses_ldap() == uses_ldap);
-        self.change_credentials((id, &profile), change).await
+        self.change_credentials(id, &profile, change).await
     }
 
     /// Creates an app password for one device or program and returns it: it cannot be shown again.
@@ -394,7 +394,7 @@ impl Administration {
             let apps = &stored.app_passwords;
             apps.len() < MAX_APP_PASSWORDS && apps.iter().all(|app| app.name != name)
         });
-        self.change_credentials((id, &profile), change).await?;
+        self.change_credentials(id, &profile, change).await?;
         Ok(password)
     }
 
@@ -423,7 +423,7 @@ impl Administration {
             ));
         }
         let remove = |app| Change::remove_app_password(app, self.clock.wall());
-        self.change_credentials((id, &profile), apps.into_iter().map(remove).collect())
+        self.change_credentials(id, &profile, apps.into_iter().map(remove).collect())
             .await
     }
 
@@ -434,7 +434,7 @@ impl Administration {
         change: RetentionChange,
     ) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
-        self.change_profile((id, &profile), change.into_change())
+        self.change_profile(id, &profile, change.into_change())
             .await
     }
 

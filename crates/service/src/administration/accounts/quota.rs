@@ -71,7 +71,7 @@ impl Administration {
         let mut new = profile.quota;
         change.apply(&mut new);
         self.admit_quota(&mut turn, profile.quota, new).await?;
-        self.change_profile((id, &profile), change.into_change())
+        self.change_profile(id, &profile, change.into_change())
             .await?;
         turn.commit();
         Ok(())

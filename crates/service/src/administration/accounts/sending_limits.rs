@@ -57,7 +57,7 @@ impl Administration {
         change: SendingLimitsChange,
     ) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
-        self.change_profile((id, &profile), self.checked_limits(change).await?)
+        self.change_profile(id, &profile, self.checked_limits(change).await?)
             .await
     }
 

@@ -239,7 +239,7 @@ impl Administration {
         let targets = match change.targets {
             Some(targets) if targets.is_empty() => {
                 return self
-                    .change_profile((id, &profile), Profile::FORWARDING.set(None))
+                    .change_profile(id, &profile, Profile::FORWARDING.set(None))
                     .await;
             }
             Some(targets) if targets.len() > MAX_FORWARD_TARGETS => {
@@ -254,7 +254,7 @@ impl Administration {
             targets,
             keeps_copy,
         });
-        self.change_profile((id, &profile), Profile::FORWARDING.set(new))
+        self.change_profile(id, &profile, Profile::FORWARDING.set(new))
             .await
     }
 

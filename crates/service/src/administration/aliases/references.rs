@@ -205,7 +205,7 @@ impl Administration {
                     .set_if_given(forwarding.map(Some))
                     .and(Profile::DEPUTIES.remove(deputy))
                     .and(Profile::DEPUTIES.add(&renamed));
-                self.change_profile((id, &profile), change).await
+                self.change_profile(id, &profile, change).await
             }
             _ => Ok(()),
         }

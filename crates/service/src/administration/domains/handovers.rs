@@ -1,4 +1,5 @@
-//! Keeps the history and the administrators of a domain from the next customer who gets it.
+//! Separates the successive owners of a domain: the next customer does not see its history, and
+//! the previous customer's administrators lose their access.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
-/// Since when some domains belong to their present administrators.
+/// The time at which each domain last changed its owner, if that is recorded.
 #[derive(Default)]
 pub(crate) struct Handovers(BTreeMap<Domain, Option<UnixTime>>);
 
@@ -20,10 +21,11 @@ impl Handovers {
         let mut reads = Vec::new();
         for domain in domains {
             reads.push(async move {
-                let at = domain_handover(store, domain).await;
-                at.map(|at| (domain.canonical(), at))
+                let handover = domain_handover(store, domain).await;
+                handover.map(|at| (domain.canonical(), at))
             });
         }
+
         let reads = stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
         Ok(Self(reads.try_collect().await?))
     }
@@ -36,7 +38,8 @@ impl Handovers {
 }
 
 impl Administration {
-    /// Called before a domain is added, so that a repetition makes up for a failure.
+    /// Records the start of an ownership. Call it before the domain is added, so that the
+    /// command can be repeated after a failure.
     pub(super) async fn begin_ownership(&self, domain: &Domain) -> AdminResult<()> {
         if was_removed_in_cut(&*self.store, domain).await? {
             self.store
@@ -46,10 +49,12 @@ impl Administration {
             self.withdraw_from_logins(domain).await?;
             put_removed_in_cut(&*self.store, domain, false).await?;
         }
+
         Ok(put_domain_handover(&*self.store, domain, self.clock.wall()).await?)
     }
 
-    /// Called before a domain is removed, so that a repetition makes up for a failure.
+    /// Records the end of an ownership. Call it before the domain is removed, so that the
+    /// command can be repeated after a failure.
     pub(super) async fn end_ownership(&self, domain: &Domain) -> AdminResult<()> {
         self.withdraw_from_logins(domain).await?;
         put_domain_handover(&*self.store, domain, self.clock.wall()).await?;
@@ -59,9 +64,12 @@ impl Administration {
         Ok(())
     }
 
-    /// Otherwise administrators and tokens would administer the next customer with this domain.
+    /// Removes a domain from the rights of all administrators and tokens. Otherwise they could
+    /// administer the next customer who gets the domain.
     async fn withdraw_from_logins(&self, domain: &Domain) -> AdminResult<()> {
-        self.change_domain_access(|all| all.retain(|it| it.canonical() != domain.canonical()))
-            .await
+        self.change_domain_access(|domains| {
+            domains.retain(|other| other.canonical() != domain.canonical());
+        })
+        .await
     }
 }

@@ -2,12 +2,12 @@
 
 use cassmail_mail::Domain;
 use cassmail_store::Records as _;
-use cassmail_store::directory::{AddressEntry, AddressFilter, Administrator, Token};
+use cassmail_store::directory::{AddressEntry, AddressFilter, Administrator, Rights, Token};
 
 use crate::administration::accounts::RetentionChange;
 use crate::administration::{AdminResult, Administration};
 
-/// What a renaming would do that no other one undoes.
+/// The effects of renaming a domain that renaming it back would not undo.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MergeEffects {
     /// The accounts that would move.
@@ -16,45 +16,41 @@ pub struct MergeEffects {
     pub aliases: u64,
     /// The accounts that the new domain has already.
     pub existing_accounts: u64,
-    /// The administrators and tokens that would gain access to what moves.
+    /// The administrators and tokens that would gain access to the moved addresses.
     pub gaining: Vec<String>,
-    /// The administrators and tokens that would lose access to what moves.
+    /// The administrators and tokens that would lose access to the moved addresses.
     pub losing: Vec<String>,
     /// How the retention of their domain would change for the accounts that move.
     pub retention: Option<RetentionChange>,
 }
 
 impl Administration {
-    /// None if the new name has no accounts, administrators or retention of its own.
+    /// The effects of renaming `old` to `new`. Returns `None` if the new name has no accounts,
+    /// administrators or retention of its own.
     pub async fn merge_effects(
         &self,
         old: &Domain,
         new: &Domain,
     ) -> AdminResult<Option<MergeEffects>> {
         let old = self.served(old).await?;
-        let there = self.directory.domain(new).await?;
-        let mut rule = there
+        let target = self.directory.domain(new).await?;
+        let mut rule = target
             .as_ref()
-            .map_or(old.retention, |there| there.retention);
-        let new = there.map_or_else(|| new.clone(), |there| there.name);
-        // The renaming is refused then, or completes an earlier one.
+            .map_or(old.retention, |target| target.retention);
+        let new = target.map_or_else(|| new.clone(), |target| target.name);
+        // Such a renaming is refused, or only completes an earlier renaming.
         if old.alias_of.is_some() || old.name == new {
             return Ok(None);
         }
+
         let existing_accounts = self
             .addresses_of(&new, AddressFilter::Accounts)
             .await?
             .len() as u64;
-        let people = self
-            .store
-            .list_records::<Administrator>()
-            .await?
-            .into_iter();
-        let tokens = self.store.list_records::<Token>().await?.into_iter();
-        let people = people.map(|one| (one.name.to_string(), one.rights));
-        let tokens = tokens.map(|one| (format!("token {:?}", one.label), one.rights));
-        let (mut gaining, mut losing) = (Vec::new(), Vec::new());
-        for (name, rights) in people.chain(tokens) {
+
+        let mut gaining = Vec::new();
+        let mut losing = Vec::new();
+        for (name, rights) in self.rights_of_all_logins().await? {
             match (
                 rights.domain_access.has(&old.name),
                 rights.domain_access.has(&new),
@@ -64,6 +60,7 @@ impl Administration {
                 _ => {}
             }
         }
+
         if existing_accounts == 0 {
             rule = rule.over(old.retention);
         }
@@ -75,6 +72,7 @@ impl Administration {
         if existing_accounts == 0 && gaining.is_empty() && retention.is_none() {
             return Ok(None);
         }
+
         let moving = self.addresses_of(&old.name, AddressFilter::InUse).await?;
         let accounts = moving
             .iter()
@@ -88,5 +86,17 @@ impl Administration {
             losing,
             retention,
         }))
+    }
+
+    /// The rights of each administrator and token, with a name to show.
+    async fn rights_of_all_logins(&self) -> AdminResult<Vec<(String, Rights)>> {
+        let mut logins = Vec::new();
+        for administrator in self.store.list_records::<Administrator>().await? {
+            logins.push((administrator.name.to_string(), administrator.rights));
+        }
+        for token in self.store.list_records::<Token>().await? {
+            logins.push((format!("token {:?}", token.label), token.rights));
+        }
+        Ok(logins)
     }
 }

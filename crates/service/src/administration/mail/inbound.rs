@@ -411,7 +411,7 @@ impl Administration {
                 let (id, profile, _) = self.account(address).await?;
                 if needs_flag(profile.has_inbound_rules) {
                     let change = Profile::HAS_INBOUND_RULES.set(true);
-                    self.change_profile((id, &profile), change).await?;
+                    self.change_profile(id, &profile, change).await?;
                 }
                 Ok(SetOwner::Account(id))
             }

@@ -1,4 +1,4 @@
-//! Turns the trash on and off, lists it, and empties it. `import/from_trash.rs` gives mail back.
+//! Turns the trash on and off, lists it, and empties it. `import/from_trash.rs` restores mail.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ impl Administration {
         Ok(self.trash.read_days().await?)
     }
 
-    /// Sets the days for later removals, at most [`MAX_TRASH_DAYS`](crate::MAX_TRASH_DAYS).
+    /// Sets for how many days the trash keeps messages that are removed from now on: 0 turns it
+    /// off, and the maximum is [`MAX_TRASH_DAYS`](crate::MAX_TRASH_DAYS).
     pub async fn set_trash_days(&self, days: u16) -> AdminResult<()> {
         if days == 0 && self.trash_days().await?.is_none() {
             return Ok(());
@@ -26,7 +27,9 @@ impl Administration {
         if days > 0 {
             self.check_all_nodes_know(NewerSetting::Trash).await?;
         }
+
         put_trash_days(&*self.store, days).await?;
+        // The read refreshes the cached days of this node.
         self.trash_days().await.map(drop)
     }
 
@@ -36,50 +39,65 @@ impl Administration {
         address: &Address,
         before: Option<TrashKey>,
         limit: usize,
-        names: &[String],
+        field_names: &[String],
     ) -> AdminResult<Vec<(TrashEntry, BTreeMap<String, String>)>> {
         let (account, profile, _) = self.account(address).await?;
         let entries = self.store.list_trash(account, before, limit).await?;
         let mut page: Vec<_> = entries
             .into_iter()
-            .map(|one| (one, BTreeMap::new()))
+            .map(|entry| (entry, BTreeMap::new()))
             .collect();
-        if !names.is_empty() && !page.is_empty() {
+
+        if !field_names.is_empty() && !page.is_empty() {
             let user = profile.address;
             tracing::info!(event = event::MAILBOX_READ, %user, messages = page.len());
             for (entry, fields) in &mut page {
-                *fields = read_fields(self.store.open_trashed(account, entry.key), names).await?;
+                *fields =
+                    read_fields(self.store.open_trashed(account, entry.key), field_names).await?;
             }
         }
         Ok(page)
     }
 
     /// Number and size of what [`Self::empty_trash`] would delete.
-    pub async fn trash_usage(&self, of: Option<&Address>, which: Purge<'_>) -> AdminResult<Usage> {
-        self.sum_over(of, &|id| Box::pin(trash_usage(&*self.store, id, which)))
-            .await
+    pub async fn trash_usage(
+        &self,
+        address: Option<&Address>,
+        purge: Purge<'_>,
+    ) -> AdminResult<Usage> {
+        self.sum_over(address, &|id| {
+            Box::pin(trash_usage(&*self.store, id, purge))
+        })
+        .await
     }
 
     /// Deletes messages from the trash of one account, or of all; returns their number and size.
-    pub async fn empty_trash(&self, of: Option<&Address>, which: Purge<'_>) -> AdminResult<Usage> {
-        self.sum_over(of, &|id| self.store.purge(id, which)).await
+    pub async fn empty_trash(
+        &self,
+        address: Option<&Address>,
+        purge: Purge<'_>,
+    ) -> AdminResult<Usage> {
+        self.sum_over(address, &|id| self.store.purge(id, purge))
+            .await
     }
 
+    /// Sums `usage_of` over the account at `address`, or over all accounts if that is `None`.
     async fn sum_over<'a>(
         &self,
-        of: Option<&Address>,
-        step: &(dyn Fn(AccountId) -> StoreFuture<'a, Usage> + Sync),
+        address: Option<&Address>,
+        usage_of: &(dyn Fn(AccountId) -> StoreFuture<'a, Usage> + Sync),
     ) -> AdminResult<Usage> {
-        if let Some(address) = of {
+        if let Some(address) = address {
             let (account, ..) = self.account(address).await?;
-            return Ok(step(account).await?);
+            return Ok(usage_of(account).await?);
         }
+
         let mut sum = Usage::default();
         for domain in self.domains().await? {
-            let step = |(_, id)| async move { Ok(step(id).await?) };
+            let read = |(_, id)| async move { Ok(usage_of(id).await?) };
             let walk = AccountWalk::new(&domain.name);
-            let (_, all) = walk.finish(&*self.store, step).await?;
-            sum = all.into_iter().fold(sum, Usage::plus);
+            let (_, usages) = walk.finish(&*self.store, read).await?;
+            sum = usages.into_iter().fold(sum, Usage::plus);
         }
         Ok(sum)
     }

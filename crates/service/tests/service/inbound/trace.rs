@@ -1,4 +1,4 @@
-//! Finds checked mail in the trace by all who were involved.
+//! Finds checked mail in the trace by each address and domain that was involved.
 
 use cassmail_service::InboundMode::Mark;
 use cassmail_service::administration::search::TraceCriteria;
@@ -33,12 +33,13 @@ pub(super) async fn affected(node: &TestNode, name: &str) -> Vec<Option<SenderPa
         .await
         .unwrap()
         .events;
-    let all = events
+
+    events
         .iter()
         .filter_map(TraceEvent::details)
-        .flat_map(|details| &details.affected);
-    all.filter(|one| Some(one.account) == account)
-        .map(|one| one.remedy.clone())
+        .flat_map(|details| &details.affected)
+        .filter(|entry| Some(entry.account) == account)
+        .map(|entry| entry.remedy.clone())
         .collect()
 }
 
@@ -52,6 +53,7 @@ async fn with_aliases() -> TestNode {
         )
         .await
         .unwrap();
+
     for (alias, targets) in [
         ("sales@here.example", &[BOB][..]),
         ("team@here.example", &[BOB, CAROL]),
@@ -69,8 +71,10 @@ async fn with_aliases() -> TestNode {
 
 #[tokio::test]
 async fn a_refusal_or_mark_is_recorded_once_for_its_account_by_whichever_address() {
-    let (node, sender) = (with_aliases().await, "a@shop.example");
+    let node = with_aliases().await;
+    let sender = "a@shop.example";
     set(&node, BOB, Block, sender).await;
+
     for to in [
         "sales@here.example",
         "bob+x@here.example",
@@ -79,6 +83,7 @@ async fn a_refusal_or_mark_is_recorded_once_for_its_account_by_whichever_address
     ] {
         send(&node, (SHOP, sender), &[to], &message(sender)).await;
     }
+
     assert_eq!(affected(&node, BOB).await, [None, None, None, None]);
     assert_eq!(affected(&node, CAROL).await, []);
 }
@@ -87,6 +92,7 @@ async fn a_refusal_or_mark_is_recorded_once_for_its_account_by_whichever_address
 async fn a_message_is_found_once_by_each_address_and_domain_and_only_by_its_customer() {
     let node = with_aliases().await;
     forward(&node, CAROL, &["carol@far.example"], None).await;
+
     let reply = send(
         &node,
         (LIST, "b-77@list.example"),
@@ -95,6 +101,7 @@ async fn a_message_is_found_once_by_each_address_and_domain_and_only_by_its_cust
     )
     .await;
     assert!(node.recorder.flush().await);
+
     for text in [
         "b-77@list.example",
         "list.example",
@@ -112,37 +119,40 @@ async fn a_message_is_found_once_by_each_address_and_domain_and_only_by_its_cust
             (Some("also.example"), 0),
         ] {
             let visible = customer.map(|name| [name.parse().unwrap()].into());
-            let wanted = TraceCriteria {
+            let search = TraceCriteria {
                 visible,
                 ..criteria(text)
             };
-            let found = node.trace_search.find_messages(&wanted).await.unwrap();
-            assert_eq!(found.messages.len(), count, "{text} {customer:?}");
+            let histories = node.trace_search.find_messages(&search).await.unwrap();
+            assert_eq!(histories.messages.len(), count, "{text} {customer:?}");
         }
     }
+
     let trace = node.trace_search.message(id_in(&reply)).await.unwrap();
     assert!(trace.locations[0].is_listed, "the copy has another ID");
 }
 
 #[tokio::test]
 async fn the_mail_of_a_user_is_blocked_and_found_by_its_author_and_found_after_a_renaming() {
-    let (node, author, renamed) = (
-        with_aliases().await,
-        "sales@here.example",
-        "robert@here.example",
-    );
+    let node = with_aliases().await;
+    let author = "sales@here.example";
+    let new_address = "robert@here.example";
     set(&node, CAROL, Block, author).await;
+
     submit(&node, &[CAROL], &message(author)).await;
     assert_eq!(last_mark(&node, CAROL).await, SPAM);
     assert!(node.recorder.flush().await);
+
     node.administration
-        .rename_account(&address(BOB), &address(renamed))
+        .rename_account(&address(BOB), &address(new_address))
         .await
         .unwrap();
-    let [old, new] = ["here.example", "new.example"].map(|name| name.parse().unwrap());
+    let old = "here.example".parse().unwrap();
+    let new = "new.example".parse().unwrap();
     node.administration.rename_domain(&old, new).await.unwrap();
+
     for text in [author, "sales@new.example", "robert@new.example"] {
-        let found = node.trace_search.find_messages(&criteria(text)).await;
-        assert_eq!(found.unwrap().messages.len(), 1, "{text}");
+        let histories = node.trace_search.find_messages(&criteria(text)).await;
+        assert_eq!(histories.unwrap().messages.len(), 1, "{text}");
     }
 }

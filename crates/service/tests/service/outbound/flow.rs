@@ -9,14 +9,14 @@ use super::{ANN, MINUTE, smarthost};
 use crate::node::address;
 use crate::remote::{is_stored, outbound_node, submit};
 
+const ALIAS: &str = "out@here.example";
+
+/// Why the status says that sending fails, once all due attempts are made.
 fn failure(world: &mut World) -> Option<String> {
     world.settle();
-    match world
-        .node
-        .metrics
-        .sending
-        .verdict(world.node.clock.wall().as_secs())
-    {
+
+    let now = world.node.clock.wall().as_secs();
+    match world.node.metrics.sending.verdict(now) {
         FlowVerdict::Failing(reason) => Some(reason),
         FlowVerdict::Unknown | FlowVerdict::Working => None,
     }
@@ -31,23 +31,25 @@ async fn rejections_count_unless_they_are_about_the_recipient_or_the_mail_of_str
         ("550 5.1.1 No such user", false, false),
         ("450 4.7.1 Greylisted", false, false),
     ] {
-        let (mut world, alias) = (World::new().await, "out@here.example");
+        let mut world = World::new().await;
         world
             .node
             .administration
-            .add_alias(&address(alias), vec![address(ANN)])
+            .add_alias(&address(ALIAS), vec![address(ANN)])
             .await
             .unwrap();
         world
             .servers
             .set(&format!("RCPT TO:<{ANN}>"), Some(Replies(reply)));
+
         for _ in 0..5 {
             if is_forwarded {
-                world.node.deliver(&[alias], MESSAGE).await;
+                world.node.deliver(&[ALIAS], MESSAGE).await;
             } else {
                 world.send(&[ANN]).await;
             }
         }
+
         assert_eq!(
             failure(&mut world).map(|reason| reason.ends_with(reply)),
             is_failing.then_some(true),
@@ -63,15 +65,19 @@ async fn a_smarthost_that_cannot_be_used_fails_with_the_first_message_until_one_
         &format!("RCPT TO:<{ANN}>"),
         Some(Replies("530 5.7.0 Authentication required")),
     );
+
     world.send(&[ANN]).await;
     assert!(failure(&mut world).unwrap().contains("530 5.7.0"));
+
     world.send(&["other@far.example"]).await;
     assert_eq!(failure(&mut world), None);
+
     world.pass(10 * MINUTE, MINUTE);
     let host = "10.0.0.7";
     world.servers.set_down(host, true);
     world.send(&["other@far.example"]).await;
     assert!(failure(&mut world).is_some());
+
     world.servers.set_down(host, false);
     world.pass(30 * MINUTE, MINUTE);
     assert_eq!(failure(&mut world), None);
@@ -81,8 +87,10 @@ async fn a_smarthost_that_cannot_be_used_fails_with_the_first_message_until_one_
 async fn mail_of_users_does_not_show_that_receiving_works() {
     let node = outbound_node().await;
     let verdict = || node.metrics.receiving.verdict(node.clock.wall().as_secs());
+
     assert!(is_stored(&submit(&node, &[ANN], MESSAGE).await));
     assert_eq!(verdict(), FlowVerdict::Unknown);
+
     node.deliver(&["bob@here.example"], MESSAGE).await;
     assert_eq!(verdict(), FlowVerdict::Working);
 }
@@ -94,20 +102,23 @@ async fn a_smarthost_that_takes_no_forwards_fails() {
         ("552 5.3.4 Too big", false),
     ] {
         let mut world = World::adjusted(|options| options.smarthost = Some(smarthost())).await;
-        let (administration, alias) = (&world.node.administration, "out@here.example");
-        administration
-            .add_alias(&address(alias), vec![address(ANN)])
+        world
+            .node
+            .administration
+            .add_alias(&address(ALIAS), vec![address(ANN)])
             .await
             .unwrap();
         world
             .servers
             .set(&format!("RCPT TO:<{ANN}>"), Some(Replies(reply)));
+
         for _ in 0..5 {
             world
                 .node
-                .deliver(&[alias], "From: a@far.example\r\n\r\n")
+                .deliver(&[ALIAS], "From: a@far.example\r\n\r\n")
                 .await;
         }
+
         assert_eq!(failure(&mut world).is_some(), is_failing, "{reply}");
     }
 }
