@@ -1,7 +1,7 @@
 //! Measures what changes while a cluster ages: its disks, its clocks, and its last repair.
 //!
-//! Cassandra tells no client how full a disk is. The estimate here adds up what its threshold
-//! counts, except for memtables, running compactions and foreign files.
+//! Cassandra tells no client how full a disk is. The estimate here adds up what its disk usage
+//! guardrail counts, except for memtables, running compactions and files of other programs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,29 +35,35 @@ pub struct NodeCondition {
     pub disk_bytes: Option<u64>,
     /// The percentage of the disk above which new mail is deferred.
     pub limit_percent: Option<u64>,
-    /// How far its clock is certainly ahead of that of this process, in seconds.
+    /// Seconds by which the node's clock is ahead of ours, less the error of the measurement.
+    /// Negative if it is behind.
     pub clock_ahead: i64,
 }
 
 /// Whether the keyspace was repaired in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RepairState {
-    /// It was, or needs no repair yet.
+    /// The last repair is recent enough, or the keyspace needs no repair yet.
     InTime,
     /// Removed mail can soon come back.
     Overdue,
-    /// The role may not ask; with the statement that allows it.
+    /// The role may not read the repair history. Holds the `GRANT` statement that allows it.
     Hidden(String),
 }
 
 pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCondition {
     let state = session.get_cluster_state();
-    let nodes = state.get_nodes_info().iter();
-    let nodes = join_all(nodes.map(|node| of_node(session, options, node)));
+    let nodes = state.get_nodes_info();
+    let measurements = join_all(
+        nodes
+            .iter()
+            .map(|node| measure_node(session, options, node)),
+    );
     let cluster = CheckedCluster { session, options };
-    let (nodes, is_overdue) = join(nodes, repairs::is_overdue(&cluster)).await;
+    let (conditions, is_overdue) = join(measurements, repairs::is_overdue(&cluster)).await;
+
     ClusterCondition {
-        nodes: nodes.into_iter().flatten().collect(),
+        nodes: conditions.into_iter().flatten().collect(),
         repair: match is_overdue {
             Ok(false) => Some(RepairState::InTime),
             Ok(true) => Some(RepairState::Overdue),
@@ -69,7 +75,7 @@ pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCond
     }
 }
 
-async fn of_node(
+async fn measure_node(
     session: &Session,
     options: &Options,
     node: &Arc<Node>,
@@ -78,15 +84,17 @@ async fn of_node(
     let settings = settings::settings(session, node).await?;
     let snapshots = query_node::<(i64,)>(session, node, node_queries::SNAPSHOTS).await?;
     let tables = query_node::<(String, i64)>(session, node, node_queries::DISK_USAGE).await?;
+
     let bytes = |(_, mebibytes): &(String, i64)| u64::try_from(*mebibytes).unwrap_or(0) << 20;
-    let own = tables.iter().filter(|(name, _)| *name == options.keyspace);
-    let snapshots = snapshots.iter().map(|(bytes,)| bytes.unsigned_abs());
+    let own_tables = tables.iter().filter(|(name, _)| *name == options.keyspace);
+    let snapshot_sizes = snapshots.iter().map(|(bytes,)| bytes.unsigned_abs());
     let setting = |name| settings.get(&format!("data_disk_usage_{name}"));
     let percent = |name| setting(name)?.parse().ok();
+
     let condition = NodeCondition {
-        keyspace_bytes: own.map(bytes).sum(),
-        used_bytes: tables.iter().map(bytes).chain(snapshots).sum(),
-        disk_bytes: setting("max_disk_size").and_then(|it| guardrails::octets(it)),
+        keyspace_bytes: own_tables.map(bytes).sum(),
+        used_bytes: tables.iter().map(bytes).chain(snapshot_sizes).sum(),
+        disk_bytes: setting("max_disk_size").and_then(|size| guardrails::octets(size)),
         limit_percent: percent("percentage_fail_threshold")
             .or_else(|| percent("percentage_warn_threshold")),
         clock_ahead: clock.ahead.signum() * (clock.ahead.abs() - clock.doubt).max(0) / 1000,

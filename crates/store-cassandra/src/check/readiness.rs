@@ -14,9 +14,9 @@ use crate::{CommitLog, OpenError, Options, Replication};
 /// What a cluster lacks for cassmail.
 #[derive(Debug, Clone)]
 pub struct Readiness {
-    /// The addresses of the nodes in the own data center.
+    /// The addresses of the nodes in the local data center.
     pub local_nodes: Vec<String>,
-    /// That of the keyspace if it exists, else the wanted one, else the advised one.
+    /// The keyspace's replication. For a new keyspace: as configured, or else as recommended.
     pub replication: Replication,
     /// Why the tables cannot be created.
     pub obstacles: Vec<Finding>,
@@ -24,7 +24,7 @@ pub struct Readiness {
     pub findings: Vec<Finding>,
 }
 
-/// Checks a cluster for a keyspace with the `wanted` replicas, which may be empty.
+/// Checks a cluster for a keyspace with the `wanted` replication; if that is empty, chooses one.
 pub async fn check_readiness(
     options: &Options,
     wanted: Replication,
@@ -33,55 +33,70 @@ pub async fn check_readiness(
     let session = connect(options).await?;
     check_reachable(&session, options)?;
     let queried = nodes::query_all(&session, options).await;
-    let local = queried
+
+    let local_nodes = queried
         .iter()
-        .filter(|it| it.data_center == options.data_center);
-    let versions = queried
+        .filter(|node| node.data_center == options.data_center)
+        .map(|node| node.address.clone())
+        .collect();
+    let unsupported_versions = queried
         .iter()
-        .filter(|it| it.answer.is_ok())
-        .map(nodes::of_node);
+        .filter(|node| node.answer.is_ok())
+        .map(nodes::of_node)
+        .filter(|finding| finding.state == State::Failed)
+        .collect();
     let mut readiness = Readiness {
-        local_nodes: local.map(|node| node.address.clone()).collect(),
+        local_nodes,
         replication: wanted,
-        obstacles: versions.filter(|it| it.state == State::Failed).collect(),
+        obstacles: unsupported_versions,
         findings: Vec::new(),
     };
-    // Another database would answer each further question with an error.
+    // An unsupported database would fail all of the following queries.
     if !readiness.obstacles.is_empty() {
         return Ok(readiness);
     }
+
     for topic in node_topics(&session, options, &queried) {
         for mut finding in topic.findings {
-            // As a new store does at its start, also if a node hides its commit log.
+            // Judge the commit log as a new store does at startup, even if a node hides its mode.
             if topic.name == COMMIT_LOG_TOPIC && finding.state != State::Ok {
                 finding.state = match options.commit_log {
                     CommitLog::MustBeSynced => State::Failed,
                     CommitLog::MayBePeriodic => State::Warning,
                 };
             }
-            readiness.add(finding.about == "local_datacenter", finding);
+            if finding.about == "local_datacenter" {
+                readiness.obstacles.push(finding);
+            } else {
+                readiness.add_finding(finding);
+            }
         }
     }
-    // A session sends its queries to one data center, and that of the options may not exist.
+
+    // A session sends its queries to one data center, and the configured one may not exist.
     let mut reachable = options.clone();
-    if let ([], [node, ..]) = (&readiness.local_nodes[..], &queried[..]) {
+    if readiness.local_nodes.is_empty()
+        && let Some(node) = queried.first()
+    {
         reachable.data_center.clone_from(&node.data_center);
     }
     let cluster = CheckedCluster {
         session: &connect(&reachable).await?,
         options,
     };
-    let checked = readiness.check_keyspace(&cluster, &queried).await;
-    checked.map_err(OpenError::other("read the replication"))?;
+    readiness
+        .check_keyspace(&cluster, &queried)
+        .await
+        .map_err(OpenError::other("read the replication"))?;
     Ok(readiness)
 }
 
 impl Readiness {
-    fn add(&mut self, is_obstacle: bool, finding: Finding) {
-        let is_same = |it: &Finding| it.about == finding.about && it.found == finding.found;
-        if is_obstacle {
-            self.obstacles.push(finding);
-        } else if finding.state != State::Ok && !self.findings.iter().any(is_same) {
+    /// Adds a warning or a failure that is no obstacle, unless it is listed already.
+    fn add_finding(&mut self, finding: Finding) {
+        let is_same =
+            |other: &Finding| other.about == finding.about && other.found == finding.found;
+        if finding.state != State::Ok && !self.findings.iter().any(is_same) {
             self.findings.push(finding);
         }
     }
@@ -91,17 +106,19 @@ impl Readiness {
         cluster: &CheckedCluster<'_>,
         queried: &[QueriedNode],
     ) -> Result<(), QueryError> {
-        let (options, sizes) = (cluster.options, center_sizes(queried));
+        let options = cluster.options;
+        let sizes = center_sizes(queried);
         let is_forbidden =
             |answer: Result<Vec<(Option<String>,)>, _>| answer == Err(QueryError::Forbidden);
+
         if let Some(replicas) = replication::replication(cluster, &options.keyspace).await? {
-            self.check_existing(options, &replicas, &sizes);
+            self.check_existing_keyspace(options, &replicas, &sizes);
             let read = Cql::ReadMeta.text_in(&options.keyspace);
             if is_forbidden(cluster.ask(&read, &["schema"]).await) {
                 self.obstacles.push(tables::forbidden(cluster));
             }
         } else {
-            self.check_new(options, queried, &sizes);
+            self.check_new_keyspace(options, queried, &sizes);
             if is_forbidden(cluster.ask(node_queries::MAY_CREATE_KEYSPACE, &[]).await) {
                 let remedy = format!("GRANT CREATE ON ALL KEYSPACES TO {}", role(options));
                 let found = "the role of cassmail may not create this keyspace";
@@ -109,17 +126,15 @@ impl Readiness {
                     .push(Finding::failure(&options.keyspace, found, remedy));
             }
         }
+
         if options.login.is_some() {
             let logins = replication::replication(cluster, "system_auth").await?;
-            self.add(
-                false,
-                replication::of_logins(&logins.unwrap_or_default(), &sizes),
-            );
+            self.add_finding(replication::of_logins(&logins.unwrap_or_default(), &sizes));
         }
         Ok(())
     }
 
-    fn check_existing(
+    fn check_existing_keyspace(
         &mut self,
         options: &Options,
         replicas: &Replicas,
@@ -127,20 +142,29 @@ impl Readiness {
     ) {
         let count = |name: &&str| Some(((*name).to_owned(), replicas.get(*name)?.parse().ok()?));
         self.replication.0 = sizes.keys().filter_map(count).collect();
-        let mut centers = self.replication.0.iter();
-        let lacks_quorum = centers.any(|(name, count)| !has_quorum(*count, sizes[&**name]));
+
+        let lacks_quorum = self
+            .replication
+            .0
+            .iter()
+            .any(|(name, count)| !has_quorum(*count, sizes[&**name]));
         for finding in replication::of_mail(&options.keyspace, replicas, sizes) {
-            self.add(lacks_quorum && finding.state == State::Failed, finding);
+            if lacks_quorum && finding.state == State::Failed {
+                self.obstacles.push(finding);
+            } else {
+                self.add_finding(finding);
+            }
         }
     }
 
-    fn check_new(
+    fn check_new_keyspace(
         &mut self,
         options: &Options,
         queried: &[QueriedNode],
         sizes: &BTreeMap<&str, usize>,
     ) {
         const MINIMUM: &str = "minimum_replication_factor_fail_threshold";
+
         let advised = sizes.iter().map(|(name, size)| {
             let count = u32::try_from(MIN_REPLICAS.min(*size)).unwrap_or(1);
             ((*name).to_owned(), count)
@@ -150,11 +174,11 @@ impl Readiness {
         if self.replication.0.is_empty() {
             self.replication = advised;
         }
-        let settings = queried
+
+        let minimum = queried
             .iter()
-            .filter_map(|it| it.answer.as_ref().ok()?.settings.as_ref().ok());
-        let minimum = settings
-            .filter_map(|it| it.get(MINIMUM)?.parse::<u32>().ok())
+            .filter_map(|node| node.answer.as_ref().ok()?.settings.as_ref().ok())
+            .filter_map(|settings| settings.get(MINIMUM)?.parse::<u32>().ok())
             .min();
         for (name, count) in self.replication.0.clone() {
             let about = format!("{} in {name}", options.keyspace);
@@ -163,22 +187,25 @@ impl Readiness {
                 self.obstacles.push(Finding::failure(about, found, &remedy));
                 continue;
             };
+
             let found = format!("replicas: {count}, nodes: {size}");
             if count as usize > size {
-                self.add(
-                    !has_quorum(count, size),
-                    Finding::failure(about, found, &remedy),
-                );
+                let failure = Finding::failure(about, found, &remedy);
+                if has_quorum(count, size) {
+                    self.add_finding(failure);
+                } else {
+                    self.obstacles.push(failure);
+                }
             } else if Some(count) < minimum {
                 // No obstacle for a superuser, to whom guardrails do not apply.
                 let remedy = format!(
                     "use three nodes and replicas, or remove {MINIMUM} and default_keyspace_rf \
                      from cassandra.yaml"
                 );
-                self.add(false, Finding::failure(about, found, remedy));
+                self.add_finding(Finding::failure(about, found, remedy));
             } else if (count as usize) < MIN_REPLICAS {
                 let remedy = "use three nodes and replicas: with fewer, mail stops when one fails";
-                self.add(false, Finding::warning(about, found, remedy));
+                self.add_finding(Finding::warning(about, found, remedy));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Connects to a cluster, finds the own data center, and says why a connection fails.
+//! Connects to a cluster, finds the local data center, and says why a connection fails.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, ToSocketAddrs as _};
@@ -16,10 +16,10 @@ use crate::{OpenError, Options};
 /// Time between two keepalive requests on a connection.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A node that does not answer one within this time counts as gone, and others are asked.
+/// A node that does not answer a keepalive within this time counts as down.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Words in errors of the driver, and what they mean. The driver has them only as text.
+/// Phrases in the driver's errors, each with its explanation. The driver has no types for them.
 const REFUSALS: [(&str, &str); 5] = [
     (
         NO_LOGIN,
@@ -41,8 +41,10 @@ const REFUSED_LOGIN: &str = "Cassandra refuses the login (store.cassandra.user a
 
 /// Which password or certificate is refused, according to the text of an error.
 pub(super) fn refusal(error: &str) -> Option<&'static str> {
-    let found = REFUSALS.iter().find(|(words, _)| error.contains(words));
-    found.map(|(_, meaning)| *meaning)
+    REFUSALS
+        .iter()
+        .find(|(phrase, _)| error.contains(phrase))
+        .map(|(_, meaning)| *meaning)
 }
 
 impl OpenError {
@@ -52,7 +54,7 @@ impl OpenError {
     }
 }
 
-/// Connects to the nodes of the own data center.
+/// Connects to the nodes of the local data center.
 pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
     let connections = std::num::NonZeroUsize::MIN.saturating_add(1);
     let profile = Profiles::new(options, Arc::default()).handle(ConsistencyProfile::Write);
@@ -77,34 +79,37 @@ pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
     if let Some(login) = PasswordLogin::of(options) {
         builder = builder.authenticator_provider(Arc::new(login));
     }
+
     builder.build().await.map_err(|error| OpenError::Connect {
         contact_points: options.contact_points.join(", "),
         // The text already names the causes, so they are not shown again.
-        source: explained(&error.to_string(), options).into(),
+        source: explain(&error.to_string(), options).into(),
     })
 }
 
 /// The error of the driver in one line, with a hint that the driver cannot give: a node that
 /// requires encryption or a certificate just ends the connection.
-fn explained(error: &str, options: &Options) -> String {
+fn explain(error: &str, options: &Options) -> String {
     let lines: Vec<&str> = error.lines().map(str::trim).collect();
     let error = lines.join(" ");
-    // Without the layers of the driver before the cause, and its advice to programmers after it.
+    // Keep only the cause: strip the driver's context before it, and its API advice after it.
     let error = error
         .rsplit("connection failed with: ")
         .next()
         .unwrap_or(&error);
     let error = error.split(". You can use").next().unwrap_or(error);
+
     if let Some(refusal) = refusal(error) {
         return format!("{refusal}: {error}");
     }
-    let is_silent = error.contains("Connection broken");
+
+    let is_disconnect = error.contains("Connection broken");
     let hint = match &options.encryption {
-        None if is_silent => {
+        None if is_disconnect => {
             "; this is no CQL port of Cassandra 5.0 (usually 9042), or if the nodes require \
              encryption, set store.cassandra.ca_certificate"
         }
-        Some(encryption) if is_silent && !encryption.shows_certificate => {
+        Some(encryption) if is_disconnect && !encryption.shows_certificate => {
             "; if the nodes require client certificates (require_client_auth), set \
              store.cassandra.certificate and key"
         }
@@ -120,35 +125,44 @@ pub(crate) fn check_reachable(session: &Session, options: &Options) -> Result<()
     if nodes.iter().any(|node| node.is_connected()) {
         return Ok(());
     }
-    let addresses: Vec<_> = nodes.iter().map(|it| it.address.to_string()).collect();
-    let why = format!(
+
+    let addresses: Vec<_> = nodes.iter().map(|node| node.address.to_string()).collect();
+    let reason = format!(
         "its nodes announce the addresses {}, which this machine cannot reach; open them, or set \
          broadcast_rpc_address in cassandra.yaml",
         addresses.join(", ")
     );
     Err(OpenError::Connect {
         contact_points: options.contact_points.join(", "),
-        source: why.into(),
+        source: reason.into(),
     })
 }
 
 impl Options {
-    /// If the data center is empty, asks the cluster for that of the contact points.
+    /// Fills in the data center of the contact points, unless one is configured.
     pub async fn located(mut self) -> Result<Self, OpenError> {
         if !self.data_center.is_empty() {
             return Ok(self);
         }
+
         let state = connect(&self).await?.get_cluster_state();
-        let points = self.contact_points.iter();
-        let addresses: Vec<_> = points.flat_map(|point| addresses_of(point)).collect();
+        let addresses: Vec<_> = self
+            .contact_points
+            .iter()
+            .flat_map(|point| addresses_of(point))
+            .collect();
         let mut nodes = state.get_nodes_info().to_vec();
         // Behind a forwarded port, no node has the address of a contact point.
-        if nodes.iter().any(|it| addresses.contains(&it.address.ip())) {
-            nodes.retain(|it| addresses.contains(&it.address.ip()));
+        if nodes
+            .iter()
+            .any(|node| addresses.contains(&node.address.ip()))
+        {
+            nodes.retain(|node| addresses.contains(&node.address.ip()));
         }
+
         let centers: BTreeSet<_> = nodes
             .iter()
-            .filter_map(|it| it.datacenter.clone())
+            .filter_map(|node| node.datacenter.clone())
             .collect();
         match &Vec::from_iter(centers)[..] {
             [only] => self.data_center.clone_from(only),
@@ -158,10 +172,12 @@ impl Options {
     }
 }
 
-/// Asks the DNS, and blocks meanwhile: nothing is served before the store is open.
+/// Resolves a contact point. Blocking is harmless: nothing is served before the store is open.
 fn addresses_of(point: &str) -> impl Iterator<Item = IpAddr> + use<> {
-    let found = point
+    point
         .to_socket_addrs()
-        .or_else(|_| (point, 0).to_socket_addrs());
-    found.into_iter().flatten().map(|address| address.ip())
+        .or_else(|_| (point, 0).to_socket_addrs())
+        .into_iter()
+        .flatten()
+        .map(|address| address.ip())
 }

@@ -1,6 +1,7 @@
-//! Gives each new connection the password that its file has now. Open connections need no login, so
-//! a password that was read only at the start would fail long after its change, when Cassandra
-//! restarts. `tls.rs` does the same for certificates.
+//! Rereads the password file for each new connection; `tls.rs` does the same for certificates.
+//!
+//! Open connections never log in again. If the password were read only at startup, a change would
+//! break logins much later, when Cassandra restarts.
 
 use std::fmt::Display;
 
@@ -12,7 +13,7 @@ use scylla::authentication::{
 
 use crate::options::{Options, PasswordSource};
 
-/// What files have contained when they could last be used.
+/// The credentials that were last read successfully.
 #[derive(Debug)]
 pub(super) struct LastGood<T>(Mutex<T>);
 
@@ -21,7 +22,8 @@ impl<T: Clone> LastGood<T> {
         Self(Mutex::new(value))
     }
 
-    /// Returns what was just read, or the previous value: a file may be half replaced.
+    /// Stores and returns the value that was read. After an error, returns the previous value: the
+    /// file may be half written.
     pub(super) fn update(&self, read: Result<T, impl Display>) -> T {
         match read {
             Ok(value) => *self.0.lock() = value,

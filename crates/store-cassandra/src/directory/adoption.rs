@@ -11,7 +11,8 @@ use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 
 impl Core {
-    /// Gives an address the state that it has in another store.
+    /// Gives an address the state that it has in another store; `Conflict` if that contradicts its
+    /// state here.
     pub(super) async fn adopt(
         self: &Arc<Self>,
         verb: Verb,
@@ -19,9 +20,11 @@ impl Core {
         adoption: Adoption,
     ) -> StoreResult<()> {
         let address_row = self.address_row(verb, address).await?;
-        let becomes = adoption.over(address_row.entry.as_ref());
-        let becomes = becomes.map_err(|kind| StoreError::new(kind, verb))?;
-        match (adoption, becomes) {
+        let new_entry = adoption
+            .over(address_row.entry.as_ref())
+            .map_err(|kind| StoreError::new(kind, verb))?;
+
+        match (adoption, new_entry) {
             (
                 Adoption::Account {
                     id,
@@ -46,14 +49,13 @@ impl Core {
                 None,
             ) => {
                 self.repeat_of(verb, id, &credentials).await?;
-                let before = self.required_account(verb, id).await?;
-                self.put_account(verb, id, &before, Some((&profile, &credentials)))
+                let account_row = self.required_account(verb, id).await?;
+                self.put_account(verb, id, &account_row, Some((&profile, &credentials)))
                     .await
                     .map(drop)
             }
             (_, Some(entry)) => {
-                let entry = (entry, Fallback::Refused);
-                self.change_address(verb, address, &address_row, entry)
+                self.change_address(verb, address, &address_row, (entry, Fallback::Refused))
                     .await
             }
             (_, None) => Ok(()),
@@ -68,6 +70,7 @@ impl Core {
         adoption: Adoption,
     ) -> StoreResult<()> {
         let address_row = self.address_row(verb, address).await?;
+
         if let Adoption::Account {
             id,
             generation,
@@ -76,13 +79,16 @@ impl Core {
         } = &adoption
         {
             let account = (profile, credentials);
-            let Some(before) = self.existing_account(verb, *id).await? else {
-                let key = (*id, *generation);
-                let created = self.create_generation(verb, address, &address_row, key, account);
-                return created.await.map(drop);
+            let Some(account_row) = self.existing_account(verb, *id).await? else {
+                return self
+                    .create_generation(verb, address, &address_row, (*id, *generation), account)
+                    .await
+                    .map(drop);
             };
-            self.put_account(verb, *id, &before, Some(account)).await?;
+            self.put_account(verb, *id, &account_row, Some(account))
+                .await?;
         }
+
         let entry = (adoption.entry(), Fallback::Refused);
         self.change_address(verb, address, &address_row, entry)
             .await

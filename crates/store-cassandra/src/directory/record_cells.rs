@@ -1,14 +1,15 @@
-//! A record as Cassandra has it: the *base*, one cell with all of it, and a map with the last edit
-//! of each setting. Readers lay the edits over the base.
+//! The cells of a record: the *base*, which holds the whole record, and a map with the last edit of
+//! each setting. Readers apply the edits to the base.
 //!
-//! Each write of a whole record begins a *generation*, and edits count only for theirs. So no edit
-//! brings back a removed record, reaches its successor, or hides what an older version has written.
-//! A generation is known by a hash of its first base and the write time of that.
+//! Each write of a whole record begins a *generation*, and an edit applies only to its own
+//! generation. So no edit brings back a removed record, reaches its successor, or hides what an
+//! older version has written. A generation's ID is a hash of its first base and that timestamp.
 //!
-//! A change also writes the base as it is afterwards, so that no withdrawn hash or key stays in it.
-//! That *merged* base is one microsecond later than the last, so it loses against a removal. It
-//! names its generation together with its own write time, which no other write can keep. It does
-//! not matter which of two merged bases stays: they differ only where the map has an edit.
+//! A change also rewrites the base with its edits applied, so that no withdrawn hash or key stays
+//! there. This *merged* base is one microsecond later than the previous base, so it loses to a
+//! removal. It contains its generation and its own timestamp: if another write copies this mark,
+//! the timestamp no longer matches. It does not matter which of two merged bases wins, since they
+//! differ only where the map has an edit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,27 +25,27 @@ use crate::rows::{Micros, bigint};
 use crate::write_times;
 
 /// The edit that removes a member is kept this long: the longest cut, and far more than any clock
-/// is wrong.
+/// skew.
 const REMOVED_MEMBER_TTL: Duration = Duration::from_hours(10 * 24);
 
 /// The column `edits`.
 pub(crate) type EditMap = Option<BTreeMap<String, Vec<u8>>>;
 
-/// The base, its write time, and the edits.
+/// The base, its write timestamp, and the edits.
 pub(crate) type RecordColumns = (Option<Vec<u8>>, Option<i64>, EditMap);
 
 /// The value of an element of the map, as JSON. Its key is `PART:GENERATION/SETTING`.
 #[derive(Serialize, Deserialize)]
 struct StoredEdit {
-    /// Its write time.
+    /// The write timestamp of the element.
     time: i64,
-    /// When it was made, in microseconds since 1970. Of equal write times Cassandra keeps the
-    /// greater value, so this decides next.
+    /// When the edit was made, in microseconds since 1970. Breaks ties: if timestamps are equal,
+    /// Cassandra keeps the greater value.
     made_at: u64,
     edit: Edit,
 }
 
-/// The field of a merged base: its generation and its write time.
+/// The additional field of a merged base: its generation and its write timestamp.
 #[derive(Deserialize)]
 struct MergeMark {
     merged: (u64, i64),
@@ -52,7 +53,7 @@ struct MergeMark {
 
 /// The cells of one record.
 pub(super) struct RecordCells {
-    /// Tells records apart that share a map.
+    /// The prefix of this record's keys, where several records share a map.
     part: &'static str,
     base: Vec<u8>,
     written_at: i64,
@@ -62,8 +63,11 @@ pub(super) struct RecordCells {
 /// What one mutation does to a record.
 pub(super) struct RecordWrite {
     pub(super) base: Vec<u8>,
+    /// The write timestamp of the base.
     pub(super) at: Micros,
+    /// Map elements to write, by key, each with its timestamp.
     pub(super) put: BTreeMap<String, (Vec<u8>, Micros)>,
+    /// Keys of map elements to delete, each with the timestamp of its tombstone.
     pub(super) deleted: Vec<(String, Micros)>,
 }
 
@@ -73,7 +77,8 @@ pub(super) fn generation_of(base: &[u8], written_at: Micros) -> u64 {
 }
 
 impl RecordCells {
-    pub(super) fn new(part: &'static str, (base, written_at, edits): RecordColumns) -> Self {
+    pub(super) fn new(part: &'static str, columns: RecordColumns) -> Self {
+        let (base, written_at, edits) = columns;
         let mut elements = edits.unwrap_or_default();
         elements.retain(|key, _| key.starts_with(part));
         Self {
@@ -93,13 +98,13 @@ impl RecordCells {
     pub(super) fn put(&self, row: Vec<u8>, now: Micros) -> RecordWrite {
         RecordWrite {
             base: row,
-            at: write_times::of_administrator(now, self.written_at),
+            at: write_times::administrator_timestamp(now, self.written_at),
             put: BTreeMap::new(),
             deleted: self.deletions(|_| true, now),
         }
     }
 
-    /// Makes a change as older versions do, which read only the base.
+    /// Makes a change by replacing the whole record, since older versions read only the base.
     pub(super) fn change_whole(
         &self,
         change: &RowChange,
@@ -114,22 +119,27 @@ impl RecordCells {
 
     /// Makes a change within the generation.
     pub(super) fn change(&self, change: &RowChange, now: Micros) -> Result<RecordWrite, ErrorKind> {
-        let (seen, prefix) = (self.edits()?, self.prefix());
-        let row = self.row_with(seen.values())?;
+        let stored_edits = self.edits()?;
+        let prefix = self.prefix();
+        let row = self.row_with(stored_edits.values())?;
         let mut edits = change.edits(&row)?;
+
         let made_at = now.0.unsigned_abs();
         let mut put = BTreeMap::new();
         for edit in edits.iter().cloned() {
             let key = format!("{prefix}{}", edit.key());
-            let seen_at = seen.get(&*key).map_or(0, |it| it.time);
-            let at = write_times::of(change.author(), now, seen_at).ok_or(ErrorKind::Conflict)?;
+            let last_read = stored_edits.get(&*key).map_or(0, |stored| stored.time);
+            let at = write_times::write_timestamp(change.author(), now, last_read)
+                .ok_or(ErrorKind::Conflict)?;
             let value = serde_json::to_vec(&StoredEdit {
                 time: at.0,
                 made_at,
                 edit,
-            });
-            put.insert(key, (value.map_err(|_| ErrorKind::Corrupt)?, at));
+            })
+            .map_err(|_| ErrorKind::Corrupt)?;
+            put.insert(key, (value, at));
         }
+
         let at = Micros(self.written_at).plus(1);
         edits.push(Edit::field("merged", json!((self.generation(), at.0))));
         Ok(RecordWrite {
@@ -142,18 +152,25 @@ impl RecordCells {
 
     /// The deletions of old edits that remove members, if the record is the same without them.
     pub(super) fn old_removals(&self, now: UnixTime) -> Vec<(String, Micros)> {
-        let all = self.edits().unwrap_or_default();
-        let is_old = |it: &StoredEdit| {
-            it.edit.is_removal()
-                && now.since(UnixTime::from_micros(it.made_at)) > REMOVED_MEMBER_TTL
+        let edits = self.edits().unwrap_or_default();
+        let is_old = |stored: &StoredEdit| {
+            stored.edit.is_removal()
+                && now.since(UnixTime::from_micros(stored.made_at)) > REMOVED_MEMBER_TTL
         };
-        let old = all.iter().filter(|(_, it)| is_old(it));
-        let old: BTreeSet<_> = old.map(|(key, _)| *key).collect();
-        let others = all.values().filter(|it| !is_old(it));
-        if old.is_empty() || self.row_with(others) != self.row_with(all.values()) {
+        let old_keys: BTreeSet<_> = edits
+            .iter()
+            .filter(|(_, stored)| is_old(stored))
+            .map(|(key, _)| *key)
+            .collect();
+
+        let other_edits = edits.values().filter(|stored| !is_old(stored));
+        if old_keys.is_empty() || self.row_with(other_edits) != self.row_with(edits.values()) {
             return Vec::new();
         }
-        self.deletions(|key| old.contains(key), Micros(bigint(now.as_micros())))
+        self.deletions(
+            |key| old_keys.contains(key),
+            Micros(bigint(now.as_micros())),
+        )
     }
 
     pub(super) fn generation(&self) -> u64 {
@@ -175,12 +192,12 @@ impl RecordCells {
             return Ok(BTreeMap::new());
         }
         let prefix = self.prefix();
-        let own = self
-            .elements
+        self.elements
             .iter()
-            .filter(|(key, _)| key.starts_with(&prefix));
-        let decoded = own.map(|(key, value)| Some((&**key, serde_json::from_slice(value).ok()?)));
-        decoded.collect::<Option<_>>().ok_or(ErrorKind::Corrupt)
+            .filter(|(key, _)| key.starts_with(&prefix))
+            .map(|(key, value)| Some((&**key, serde_json::from_slice(value).ok()?)))
+            .collect::<Option<_>>()
+            .ok_or(ErrorKind::Corrupt)
     }
 
     fn row_with<'a>(
@@ -191,19 +208,26 @@ impl RecordCells {
         if edits.is_empty() {
             return Ok(self.base.clone());
         }
-        // A list can be a part of a field.
-        edits.sort_by_key(|it| matches!(it.edit, Edit::Member { .. }));
-        let edits: Vec<_> = edits.into_iter().map(|it| it.edit.clone()).collect();
+
+        // Members last: their list may be inside a field that another edit replaces.
+        edits.sort_by_key(|stored| matches!(stored.edit, Edit::Member { .. }));
+        let edits: Vec<_> = edits
+            .into_iter()
+            .map(|stored| stored.edit.clone())
+            .collect();
         Edit::apply_all(&self.base, &edits)
     }
 
-    /// Each has the write time of its element, so it loses against any later edit.
-    fn deletions(&self, is_meant: impl Fn(&str) -> bool, now: Micros) -> Vec<(String, Micros)> {
-        let time =
-            |value| serde_json::from_slice(value).map_or(now, |it: StoredEdit| Micros(it.time));
-        let meant = self.elements.iter().filter(|(key, _)| is_meant(key));
-        meant
-            .map(|(key, value)| (key.clone(), time(value)))
+    /// Deletions of the selected elements. Each deletion has the timestamp of its element, so it
+    /// loses to any later edit.
+    fn deletions(&self, is_selected: impl Fn(&str) -> bool, now: Micros) -> Vec<(String, Micros)> {
+        let timestamp = |value| {
+            serde_json::from_slice(value).map_or(now, |stored: StoredEdit| Micros(stored.time))
+        };
+        self.elements
+            .iter()
+            .filter(|(key, _)| is_selected(key))
+            .map(|(key, value)| (key.clone(), timestamp(value)))
             .collect()
     }
 }

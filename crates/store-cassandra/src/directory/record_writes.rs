@@ -1,4 +1,4 @@
-//! Says where each kind of record is, and writes it there. `record_cells.rs` decides what.
+//! Maps each kind of record to its table, and writes the cells that `record_cells.rs` computes.
 
 use std::sync::Arc;
 
@@ -20,10 +20,10 @@ pub(super) const TOKENS: &str = "token";
 
 /// The statements for the records in one column.
 pub(super) struct RecordTable {
-    /// Tells records apart that share a map of edits.
+    /// The prefix of a record's keys, where several records share a map of edits.
     pub(super) part: &'static str,
     pub(super) read: Cql,
-    /// The base of an account is in two tables.
+    /// The statements that write the base: two for an account, which is in two tables.
     pub(super) put: &'static [Cql],
     put_edit: Cql,
     drop_edit: Cql,
@@ -76,7 +76,7 @@ const WORKERS: RecordTable = RecordTable {
     drop_edit: Cql::DropWorkerEdit,
 };
 
-/// Where a record is.
+/// The table and the primary key of a record.
 pub(super) struct RecordLocation {
     pub(super) table: RecordTable,
     pub(super) key: BoundRow,
@@ -118,6 +118,7 @@ impl RecordLocation {
                 [row![at, key, value], self.key.clone()].concat(),
             )
         });
+
         bases
             .chain(edits)
             .chain(self.deletions(write.deleted))
@@ -127,10 +128,14 @@ impl RecordLocation {
     fn deletions(&self, elements: Vec<(String, Micros)>) -> CqlChange {
         /// A batch has at most 65,535 statements. Later changes delete the rest.
         const MAX_DELETIONS: usize = 10_000;
-        let values = |(key, at): (String, Micros)| [row![key, at], self.key.clone()].concat();
-        let elements = elements.into_iter().take(MAX_DELETIONS);
+
         elements
-            .map(|it| (self.table.drop_edit, values(it)))
+            .into_iter()
+            .take(MAX_DELETIONS)
+            .map(|(key, at)| {
+                let values = [row![key, at], self.key.clone()].concat();
+                (self.table.drop_edit, values)
+            })
             .collect()
     }
 }
@@ -142,15 +147,15 @@ impl Core {
         verb: Verb,
         RecordLocation { table, key }: &RecordLocation,
     ) -> StoreResult<RecordCells> {
-        let read = self.session.read_at(level, verb, table.read, key.clone());
-        Ok(RecordCells::new(
-            table.part,
-            read.await?.pop().unwrap_or_default(),
-        ))
+        let mut rows = self
+            .session
+            .read_at(level, verb, table.read, key.clone())
+            .await?;
+        Ok(RecordCells::new(table.part, rows.pop().unwrap_or_default()))
     }
 
-    /// Changes settings of a record. `read` gives its cells; it runs after the versions of the
-    /// keyspace were read, which decide where the cells of an account are.
+    /// Changes settings of a record. `read` returns its cells. It is awaited only after the schema
+    /// versions have been read, since they decide which table has the cells of an account.
     pub(super) async fn change_record(
         self: &Arc<Self>,
         verb: Verb,
@@ -159,7 +164,9 @@ impl Core {
         change: &RowChange,
     ) -> StoreResult<()> {
         let has_edits = self.all_nodes_know_now(Feature::SettingChanges).await?;
-        let (cells, now) = (read.await?, self.later_than(None));
+        let cells = read.await?;
+        let now = self.later_than(None);
+
         let write = if has_edits {
             cells.change(change, now)
         } else {
@@ -167,6 +174,7 @@ impl Core {
         };
         let write = write.map_err(|kind| StoreError::new(kind, verb))?;
         self.write_record(verb, location.statements(write)).await?;
+
         if !cells.old_removals(self.clock().wall()).is_empty() {
             self.in_background(|core| async move {
                 if let Err(error) = core.delete_old_removals(&location).await {
@@ -178,15 +186,17 @@ impl Core {
         Ok(())
     }
 
-    /// A map grows only by changes, so they also clean it. The read gives each replica the
-    /// removals: one that misses their deletion, too, cannot bring a member back.
+    /// Deletes old edits that remove members. Runs after a change, since only changes grow the map.
+    ///
+    /// The read at `ALL` first brings these edits to every replica. So a replica that then misses
+    /// their deletion cannot bring a member back.
     async fn delete_old_removals(&self, location: &RecordLocation) -> StoreResult<()> {
         const VERB: Verb = "delete old edits";
         let cells = self
             .record_cells(ConsistencyProfile::Proof, VERB, location)
             .await?;
-        let old = cells.old_removals(self.clock().wall());
-        self.write_record(VERB, location.deletions(old)).await
+        let removals = cells.old_removals(self.clock().wall());
+        self.write_record(VERB, location.deletions(removals)).await
     }
 
     pub(super) async fn write_record(&self, verb: Verb, statements: CqlChange) -> StoreResult<()> {

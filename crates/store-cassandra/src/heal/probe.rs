@@ -1,11 +1,11 @@
 //! Finds out whether writes can wait for all data centers again.
 //!
-//! An empty write shows that they respond, but it passes a full link, too: Cassandra has separate
-//! connections for small and large messages. So under load a large write follows. If the link was
-//! full, it has to carry a second's load within a second.
+//! An empty write shows that all data centers respond. But it also gets through a full link, since
+//! Cassandra has separate connections for small and large messages. So under load a large write
+//! follows. A link that was full has to carry a second's load within a second.
 //!
-//! A probe is always a new change without any meaning. One that had failed could put mail back that
-//! was removed since: its tombstone may be gone before a cut of some days has ended.
+//! A probe is always a new dummy write. Replaying a failed write instead could bring back mail that
+//! was removed since: its tombstone may be gone before a cut of several days has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +39,7 @@ impl CqlSession {
             Err(Verdict::Late) if self.breaker.is_link_full() => self.breaker.open_for_full_link(),
             Err(_) => {}
         }
+
         if !self.breaker.is_open() {
             self.window.resume_link();
         }
@@ -46,32 +47,38 @@ impl CqlSession {
 
     /// Whether the link carries the load; an error if a data center does not respond.
     async fn has_capacity(self: &Arc<Self>) -> Result<bool, Verdict> {
-        let (key, now) = (self.probe_key(), self.clock.wall().as_micros());
-        let empty = self
+        let key = self.probe_key();
+        let now = self.clock.wall().as_micros();
+        let base_latency = self
             .write_probe(&key, Vec::new(), Micros(bigint(now)))
             .await?;
-        let (max_writes, limit) = if self.breaker.was_link_full() {
-            // The load counts only what gets through.
+
+        let (max_writes, max_latency) = if self.breaker.was_link_full() {
+            // The load counts only acknowledged bytes, so with a backlog it understates the demand.
             if self.window.backlog(self.clock.now()) > MAX_DELAY {
                 return Ok(false);
             }
-            (MAX_LARGE_WRITES, empty + MAX_DELAY)
+            (MAX_LARGE_WRITES, base_latency + MAX_DELAY)
         } else {
             (1, Duration::MAX)
         };
-        let (load, mut random) = (self.window.load(self.clock.now()), Random::new(now));
-        let is_needed = |n: &u32| f64::from(MIN_LOAD + n * LARGE_WRITE_SIZE) < load;
-        // Noise, since Cassandra may compress. It is older than the empty value, so it is not kept.
+
+        let load = self.window.load(self.clock.now());
+        let mut random = Random::new(now);
+        let is_needed = |index: &u32| f64::from(MIN_LOAD + index * LARGE_WRITE_SIZE) < load;
+        // Random bytes defeat compression. Timestamp 0 loses to the empty value, so they are not
+        // kept.
         let write = |_| self.write_probe(&key, random.bytes(LARGE_WRITE_SIZE as usize), Micros(0));
         let writes: Vec<_> = (0..max_writes).take_while(is_needed).map(write).collect();
+
         match try_join_all(writes).await {
-            Ok(latencies) => Ok(latencies.iter().all(|latency| *latency <= limit)),
+            Ok(latencies) => Ok(latencies.iter().all(|latency| *latency <= max_latency)),
             Err(Verdict::Late) => Ok(false),
             Err(verdict) => Err(verdict),
         }
     }
 
-    /// Makes one attempt at the full level, and returns its latency.
+    /// Makes one attempt at `EACH_QUORUM`, and returns its latency.
     async fn write_probe(
         self: &Arc<Self>,
         key: &str,
@@ -80,7 +87,9 @@ impl CqlSession {
     ) -> Result<Duration, Verdict> {
         const LEVEL: ConsistencyProfile = ConsistencyProfile::Write;
         let change = vec![(Cql::PutWorker, row![key, value, at])];
-        let (sent_at, deadline) = (self.clock.now(), self.deadline(CHANGE_TIMEOUT));
+        let sent_at = self.clock.now();
+        let deadline = self.deadline(CHANGE_TIMEOUT);
+
         let send = move |session: Arc<Self>| async move { session.send(LEVEL, &change).await };
         match self.attempt(LEVEL, PROBE, deadline, send).await {
             Ok(Ok(())) => Ok(self.clock.now().since(sent_at)),

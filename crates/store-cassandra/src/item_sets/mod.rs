@@ -103,8 +103,8 @@ impl ItemSets for Cassandra {
         }
         self.core
             .carry_out(set.change_verb(), move |core| async move {
-                for item in changes {
-                    core.put_item_by(author, &set, item).await?;
+                for (key, value) in changes {
+                    core.put_item_by(author, &set, key, value).await?;
                 }
                 Ok(())
             })
@@ -169,7 +169,7 @@ impl Core {
         self.adopt_older_changes(set, &stored, fallback).await?;
         let seen = stored.last_written(changes.keys());
         let at = if set.kind().is_changed_by_users {
-            write_times::of_administrator(self.later_than(None), seen.unwrap_or_default())
+            write_times::administrator_timestamp(self.later_than(None), seen.unwrap_or_default())
         } else {
             self.later_than(seen)
         };

@@ -27,7 +27,7 @@ const MAX_TARGET: Duration = Duration::from_millis(1200);
 
 /// After this long without use, a large window and the base latency are out of date.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the base latency counts under load, when a newer one may include our own queue.
+/// How long the base latency stays valid under load, when new samples may include our own queue.
 const BASE_TTL: Duration = Duration::from_mins(1);
 
 /// After this many local writes in a row, the link limits nothing. Fewer may all be for one range
@@ -42,9 +42,9 @@ const LOAD_PERIOD: Duration = Duration::from_secs(30);
 pub(crate) enum WriteOutcome {
     /// Acknowledged by all data centers, or by a majority of three or more.
     Acknowledged,
-    /// Acknowledged without the link, so its latency says nothing about that.
+    /// Acknowledged by the local data center alone, so the latency says nothing about the link.
     Local,
-    /// A read that heals: up to three round trips, and perhaps fewer bytes than it counts.
+    /// A read that heals: up to three round trips, and perhaps fewer bytes than the sample says.
     Healed,
     TimedOut,
 }
@@ -53,21 +53,28 @@ pub(crate) enum WriteOutcome {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct WriteSample {
     pub(crate) bytes: usize,
-    /// Bytes in the window when it was sent.
+    /// Bytes in the window when the write was sent.
     pub(crate) in_flight: usize,
     pub(crate) latency: Duration,
     pub(crate) outcome: WriteOutcome,
 }
 
+/// The lowest recent latency: an estimate for the empty link.
+#[derive(Clone, Copy)]
+struct BaseLatency {
+    latency: Duration,
+    measured_at: Moment,
+}
+
 pub(super) struct Congestion {
     /// The size of the window, in bytes.
     size: f64,
-    /// Writes in a row that have not waited for the link. `size` is kept for its return.
+    /// Consecutive writes that have not waited for the link. They leave `size` unchanged, for when
+    /// the link is back.
     pub(super) local_writes: u8,
-    /// When more than the initial size was last in flight.
+    /// When at least the initial size was last in flight.
     used_at: Moment,
-    /// The lowest recent latency, and when it was measured.
-    base: Option<(Duration, Moment)>,
+    base: Option<BaseLatency>,
     /// The average latency of writes that have waited for the link.
     latency: Option<Duration>,
     /// Acknowledged bytes a second, as of `load_at`.
@@ -90,10 +97,11 @@ impl Default for Congestion {
 }
 
 impl Congestion {
-    /// Whether another write may join these bytes.
+    /// Whether another write may start while this many bytes are in flight.
     pub(super) fn has_room(&self, in_flight: usize) -> bool {
         let is_cut = self.local_writes >= MIN_LOCAL_WRITES;
-        float(in_flight) < if is_cut { INITIAL_SIZE } else { self.size }
+        let size = if is_cut { INITIAL_SIZE } else { self.size };
+        float(in_flight) < size
     }
 
     pub(super) fn latency(&self) -> Option<Duration> {
@@ -113,23 +121,29 @@ impl Congestion {
     }
 
     pub(super) fn observe(&mut self, sample: WriteSample, now: Moment) {
-        let (bytes, in_flight) = (float(sample.bytes), float(sample.in_flight));
         if let WriteOutcome::Acknowledged | WriteOutcome::Local = sample.outcome {
-            self.load = self.load(now) + bytes / LOAD_PERIOD.as_secs_f64();
+            self.load = self.load(now) + float(sample.bytes) / LOAD_PERIOD.as_secs_f64();
             self.load_at = now;
         }
+
         if sample.outcome == WriteOutcome::Local {
             self.local_writes = self.local_writes.saturating_add(1);
             return;
         }
+
         self.local_writes = 0;
-        if in_flight >= INITIAL_SIZE {
+        if float(sample.in_flight) >= INITIAL_SIZE {
             self.used_at = now;
         }
         if sample.outcome != WriteOutcome::Healed {
             self.update_latencies(sample, now);
         }
-        let base = self.base.map_or(Duration::ZERO, |(base, _)| base);
+        self.resize(sample);
+    }
+
+    /// Moves the window toward the size at which writes have the target latency.
+    fn resize(&mut self, sample: WriteSample) {
+        let base = self.base.map_or(Duration::ZERO, |base| base.latency);
         let target = (base + TARGET_DELAY).min(MAX_TARGET);
         let factor = match sample.outcome {
             WriteOutcome::TimedOut => 0.0,
@@ -138,26 +152,33 @@ impl Congestion {
                 .min(1.0),
             _ => target.div_duration_f64(sample.latency),
         };
+
         // A round trip acknowledges one window, so each write makes its share of the change.
-        let changed = self.size + bytes * (factor.min(2.0) - 1.0 + INCREMENT / self.size);
+        let growth_per_byte = factor.min(2.0) - 1.0 + INCREMENT / self.size;
+        let new_size = self.size + float(sample.bytes) * growth_per_byte;
         let limit = match sample.outcome {
             WriteOutcome::Healed => INITIAL_SIZE,
             // Grows only to what the measured rate carries within the target.
-            _ => in_flight * factor + INCREMENT,
+            _ => float(sample.in_flight) * factor + INCREMENT,
         };
-        self.size = changed.min(limit.max(self.size)).clamp(MIN_SIZE, MAX_SIZE);
+        self.size = new_size.min(limit.max(self.size)).clamp(MIN_SIZE, MAX_SIZE);
     }
 
     fn update_latencies(&mut self, sample: WriteSample, now: Moment) {
         let latency = sample.latency;
         self.latency = Some((self.latency.unwrap_or(latency) * 3 + latency) / 4);
+
         let ttl = match sample.in_flight {
             0 => IDLE_TIMEOUT,
             _ => BASE_TTL,
         };
-        let is_outdated = |(base, at)| latency <= base || now.since(at) > ttl;
+        let is_outdated =
+            |base: BaseLatency| latency <= base.latency || now.since(base.measured_at) > ttl;
         if sample.outcome == WriteOutcome::Acknowledged && self.base.is_none_or(is_outdated) {
-            self.base = Some((latency, now));
+            self.base = Some(BaseLatency {
+                latency,
+                measured_at: now,
+            });
         }
     }
 }
@@ -192,9 +213,13 @@ mod tests {
             let distance = Duration::from_millis(millis);
             let mut nodes = [MIN_SIZE, MAX_SIZE].map(|size| Congestion {
                 size,
-                base: Some((distance, Moment::default())),
+                base: Some(BaseLatency {
+                    latency: distance,
+                    measured_at: Moment::default(),
+                }),
                 ..Congestion::default()
             });
+
             let mut latency = distance;
             for _ in 0..500 {
                 latency = Duration::from_secs_f64((nodes[0].size + nodes[1].size) / rate);
@@ -202,6 +227,7 @@ mod tests {
                     round_trip(node, latency.max(distance), WriteOutcome::Acknowledged);
                 }
             }
+
             let expected = distance..distance + TARGET_DELAY * 3 / 2;
             assert!(expected.contains(&latency), "{rate} {latency:?}");
             assert!(nodes[1].size < nodes[0].size * 1.5, "{rate}");
@@ -210,13 +236,14 @@ mod tests {
 
     #[test]
     fn a_large_window_does_not_outlast_a_pause_a_cut_or_timeouts() {
-        let grown = || {
+        let grown_node = || {
             let mut node = Congestion::default();
             (0..5).for_each(|_| round_trip(&mut node, Duration::ZERO, WriteOutcome::Acknowledged));
             assert!(node.size >= MAX_SIZE);
             node
         };
-        let mut nodes = [grown(), grown(), grown()];
+        let mut nodes = [grown_node(), grown_node(), grown_node()];
+
         nodes[0].expire(Moment(IDLE_TIMEOUT * 2));
         round_trip(&mut nodes[1], Duration::ZERO, WriteOutcome::Local);
         round_trip(
@@ -224,6 +251,7 @@ mod tests {
             Duration::from_secs(2),
             WriteOutcome::TimedOut,
         );
+
         assert!(nodes.iter().all(|node| !node.has_room(1 << 20)));
     }
 }

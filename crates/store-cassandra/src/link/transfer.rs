@@ -1,9 +1,10 @@
 //! Lets a message wait for the window, and decides what happens when that takes long.
 //!
-//! The oldest message is finished first: if all shared the link, each sender would wait as long as
-//! the last one. A bad link must not be worse than none: when a message has waited two minutes in
-//! all, the node continues as in a cut. That does not help if Cassandra is slow here, or if a
-//! majority of three data centers needs the link. Then new large messages are deferred.
+//! The oldest message is finished first: if all messages shared the link, every sender would wait
+//! as long as the last. A slow link must not be worse than a broken link, so when a message has
+//! waited two minutes in total, the node continues as in a cut. That does not help if the local
+//! Cassandra is slow, or if a majority of three data centers needs the link. Then new large
+//! messages are deferred.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -27,10 +28,10 @@ const MAX_BACKLOG: Duration = Duration::from_mins(3);
 /// A message is deferred after this long: its sender waits ten minutes (RFC 5321 4.5.3.2.6).
 const MAX_WAIT: Duration = Duration::from_mins(8);
 
-/// This many bytes of a message go before older messages, so only large ones wait for a burst.
+/// The first bytes of each message overtake older messages, so a burst delays only large mail.
 const START_SIZE: usize = 256 * 1024;
 
-/// Mail overtakes background work for this long, so that a busy link does not starve the latter.
+/// Mail overtakes background work only for this long, so that a busy link does not starve it.
 const BACKGROUND_DELAY: Duration = Duration::from_secs(10);
 /// Bytes a second for all background work of a node while the link is full.
 const FULL_LINK_BACKGROUND_RATE: u32 = 64 * 1024;
@@ -46,18 +47,18 @@ const SMALL_PERMIT_TTL: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Priority {
     Mail,
-    /// Healing, imports and copies: no data center is given up for them.
+    /// Healing, imports and copies: their wait for the window never opens the breaker.
     Background,
 }
 
-/// The way of one body through the window.
+/// The progress of one body through the window.
 pub(crate) struct Transfer {
     session: Arc<CqlSession>,
     pub(crate) priority: Priority,
     waited: Duration,
-    /// When its first chunk was ready.
+    /// When the body's first chunk was ready.
     began_at: Option<Moment>,
-    /// The bytes of its chunks so far.
+    /// The bytes of the body's chunks so far.
     size: usize,
 }
 
@@ -72,7 +73,7 @@ impl Transfer {
         }
     }
 
-    /// The time spent waiting so far. It counts toward the time limit of no write.
+    /// The time spent waiting so far. It does not count toward the timeout of a write.
     pub(crate) fn waited(&self) -> Duration {
         self.waited
     }
@@ -80,12 +81,14 @@ impl Transfer {
     /// Waits until a chunk may be sent. Keep the permit during all attempts.
     pub(crate) async fn admit_chunk(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
         if self.priority == Priority::Background {
-            return self.admit_last(bytes).await;
+            return self.admit_background(bytes).await;
         }
+
         let now = self.session.clock.now();
         if self.began_at.is_none() && self.session.window.backlog(now) >= MAX_BACKLOG {
             return Err(unavailable(Reason::Overloaded));
         }
+
         let began_at = *self.began_at.get_or_insert(now);
         self.size += bytes;
         let turn = if self.size <= START_SIZE {
@@ -103,11 +106,11 @@ impl Transfer {
         }
         match self.priority {
             Priority::Mail => self.wait(Turn::Small, bytes).await.map(Some),
-            Priority::Background => self.admit_last(bytes).await.map(Some),
+            Priority::Background => self.admit_background(bytes).await.map(Some),
         }
     }
 
-    async fn admit_last(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
+    async fn admit_background(&mut self, bytes: usize) -> StoreResult<WindowPermit> {
         let session = &self.session;
         // Writes do not wait for a full link, so at full speed imports would keep it full.
         if session.breaker.is_link_full() {
@@ -121,6 +124,7 @@ impl Transfer {
                 self.waited += CHECK_INTERVAL;
             }
         }
+
         let turn = Turn::Chunk(session.clock.now().after(BACKGROUND_DELAY));
         self.wait(turn, bytes).await
     }
@@ -128,22 +132,25 @@ impl Transfer {
     async fn wait(&mut self, turn: Turn, bytes: usize) -> StoreResult<WindowPermit> {
         let clock = &self.session.clock;
         let waited = (self.priority == Priority::Mail).then_some(self.waited);
-        let mut granted = self
+        let mut grant = self
             .session
             .window
             .request(turn, bytes, waited, clock.now());
-        if let Ok(permit) = granted.try_recv() {
+        if let Ok(permit) = grant.try_recv() {
             return Ok(permit);
         }
+
         loop {
-            let (began_at, before) = (clock.now(), self.waited);
-            let woken = select(&mut granted, clock.sleep(CHECK_INTERVAL)).await;
+            let began_at = clock.now();
+            let waited_before = self.waited;
+            let wakeup = select(&mut grant, clock.sleep(CHECK_INTERVAL)).await;
             // If more time has passed, the process was paused.
             self.waited += clock.now().since(began_at).min(CHECK_INTERVAL);
             if self.priority == Priority::Mail {
-                self.limit_wait(before)?;
+                self.limit_wait(waited_before)?;
             }
-            if let Either::Left((permit, _)) = woken {
+
+            if let Either::Left((permit, _)) = wakeup {
                 return permit.map_err(|_| closing(WAIT));
             }
             if !self.session.in_flight.is_open() {
@@ -155,12 +162,14 @@ impl Transfer {
         }
     }
 
-    /// `before` is the time that the message had waited at the previous check.
-    fn limit_wait(&self, before: Duration) -> StoreResult<()> {
+    /// Opens the breaker after [`FULL_LINK_WAIT`], and fails after [`MAX_WAIT`].
+    /// `waited_before` is the time that the message had waited at the previous check.
+    fn limit_wait(&self, waited_before: Duration) -> StoreResult<()> {
         if self.waited >= MAX_WAIT {
             return Err(unavailable(Reason::Overloaded));
         }
-        let is_overdue = before < FULL_LINK_WAIT && self.waited >= FULL_LINK_WAIT;
+
+        let is_overdue = waited_before < FULL_LINK_WAIT && self.waited >= FULL_LINK_WAIT;
         if is_overdue && self.session.has_other_centers() {
             self.session.breaker.open_for_full_link();
             self.session.start_healing();
@@ -178,8 +187,8 @@ pub(crate) async fn send_small<T>(
     let mut writes = pin!(writes);
     if let Some(_permit) = permit {
         let expiry = clock.sleep(SMALL_PERMIT_TTL);
-        if let Either::Left((done, _)) = select(writes.as_mut(), expiry).await {
-            return done;
+        if let Either::Left((output, _)) = select(writes.as_mut(), expiry).await {
+            return output;
         }
     }
     writes.await

@@ -13,7 +13,7 @@ use crate::link::congestion::{Congestion, WriteSample};
 /// The place of a write in the queue; the lowest goes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Turn {
-    /// Small mail waits only for other small mail, which alone may fill the link, too.
+    /// Small mail waits only for other small mail, since enough of it can fill the link, too.
     Small,
     /// One of the first chunks of a message.
     Start,
@@ -39,7 +39,7 @@ struct State {
 
 struct Waiter {
     bytes: usize,
-    /// Now, less the time that its message has waited in all; `None` if no sender waits.
+    /// When the wait began, backdated by the message's earlier waits; `None` for background work.
     since: Option<Moment>,
     grant: oneshot::Sender<WindowPermit>,
 }
@@ -61,11 +61,12 @@ impl Window {
         waited: Option<Duration>,
         now: Moment,
     ) -> oneshot::Receiver<WindowPermit> {
-        let (grant, granted) = oneshot::channel();
+        let (grant, receiver) = oneshot::channel();
         self.update(|state| {
             if state.in_flight == state.small_in_flight {
                 state.congestion.expire(now);
             }
+
             state.arrivals += 1;
             let since = waited.map(|waited| Moment(now.0.saturating_sub(waited)));
             let waiter = Waiter {
@@ -75,7 +76,7 @@ impl Window {
             };
             state.waiters.insert((turn, state.arrivals), waiter);
         });
-        granted
+        receiver
     }
 
     /// Reserves the next free period for background work, and returns when it begins.
@@ -90,7 +91,7 @@ impl Window {
         self.update(|state| state.congestion.observe(sample, now));
     }
 
-    /// Writes wait for the link again.
+    /// Restores the window's size after a cut, when writes wait for the link again.
     pub(crate) fn resume_link(self: &Arc<Self>) {
         self.update(|state| state.congestion.local_writes = 0);
     }
@@ -113,8 +114,13 @@ impl Window {
     /// The longest time that a message in the queue has waited.
     pub(crate) fn backlog(&self, now: Moment) -> Duration {
         let state = self.0.lock();
-        let waiters = state.waiters.values().filter(|it| !it.grant.is_closed());
-        now.since(waiters.filter_map(|it| it.since).min().unwrap_or(now))
+        let oldest = state
+            .waiters
+            .values()
+            .filter(|waiter| !waiter.grant.is_closed())
+            .filter_map(|waiter| waiter.since)
+            .min();
+        now.since(oldest.unwrap_or(now))
     }
 
     /// Changes the state, and admits the waiters for which there is room then.
@@ -122,7 +128,8 @@ impl Window {
         let mut state = self.0.lock();
         change(&mut state);
         let admitted: Vec<_> = std::iter::from_fn(|| state.admit()).collect();
-        // A permit whose waiter has just left is dropped here, which takes the lock.
+
+        // Unlock first: if a waiter has just left, its permit is dropped below and takes the lock.
         drop(state);
         for (turn, Waiter { bytes, grant, .. }) in admitted {
             let window = Arc::clone(self);
@@ -136,12 +143,15 @@ impl Window {
 }
 
 impl State {
+    /// Takes the first waiter out of the queue, if the window has room for it.
     fn admit(&mut self) -> Option<(Turn, Waiter)> {
         while self.waiters.first_entry()?.get().grant.is_closed() {
             self.waiters.pop_first();
         }
+
         let next = self.waiters.first_entry()?;
-        let (turn, bytes) = (next.key().0, next.get().bytes);
+        let (turn, _arrival) = *next.key();
+        let bytes = next.get().bytes;
         match turn {
             Turn::Small if self.congestion.has_room(self.small_in_flight) => {
                 self.small_in_flight += bytes;
@@ -149,6 +159,7 @@ impl State {
             Turn::Start | Turn::Chunk(_) if self.congestion.has_room(self.in_flight) => {}
             _ => return None,
         }
+
         self.in_flight += bytes;
         Some((turn, next.remove()))
     }
@@ -175,15 +186,18 @@ mod tests {
         let request = |turn| window.request(turn, 1 << 20, None, Moment::default());
         let [mut first, mut late, gone, mut early] =
             [0, 3, 1, 2].map(|at| request(Turn::Chunk(Moment(Duration::from_secs(at)))));
-        let [mut small, mut more] = [Turn::Small; 2].map(request);
+        let [mut small, mut second_small] = [Turn::Small; 2].map(request);
+
         let running = [first.try_recv().unwrap(), small.try_recv().unwrap()];
-        assert!(more.try_recv().is_err() && early.try_recv().is_err());
+        assert!(second_small.try_recv().is_err() && early.try_recv().is_err());
+
         drop((gone, running));
-        for next in [&mut more, &mut early] {
+        for next in [&mut second_small, &mut early] {
             assert!(late.try_recv().is_err());
             assert!(next.try_recv().is_ok());
         }
         assert_eq!(window.in_flight(), 1 << 20);
+
         drop(late);
         assert_eq!(window.in_flight(), 0);
     }

@@ -1,7 +1,8 @@
 //! Cuts an arriving body into frames and chunks, and writes the chunks as the window admits them.
 //!
 //! The head (chunk 0) describes the whole body, so it is sent last, but without waiting for the
-//! others. It is no proof of them: only a row, a spool record or the queue's log is.
+//! other chunks. So a head does not prove that the body is complete: only a row, a spool record or
+//! the queue's log does.
 
 use std::sync::Arc;
 
@@ -28,14 +29,14 @@ const DISCARD: Verb = "remove parts of an incomplete message";
 /// Maximum stored size of a body that is kept next to its row, in bytes.
 pub(super) const MAX_INLINE_SIZE: usize = 32 * 1024;
 
-/// An account and the bucket with its row. For the queue, the message is the bucket.
+/// An account and the bucket with its row. For the queue, the message ID stands for the bucket.
 pub(super) type BodyOwner = (AccountId, MessageId);
 
 /// A body as far as it has arrived.
 pub(super) struct BodyWriter {
     core: Arc<Core>,
     id: MessageId,
-    /// The ID of the chunks: the message's own, or another one if that may have some.
+    /// The key of the chunks: the message ID, or a new ID if the message ID may have been used.
     pub(super) blob: MessageId,
     pub(super) transfer: Transfer,
     /// Bytes that are in no frame yet.
@@ -43,14 +44,14 @@ pub(super) struct BodyWriter {
     /// Frames that are in no chunk yet.
     frames: Vec<u8>,
     /// The frames of the head.
-    first: Option<Vec<u8>>,
+    head_frames: Option<Vec<u8>>,
     /// The number of chunks so far, including the head.
     pub(super) count: i16,
     under_way: JoinSet<StoreResult<()>>,
     hash: Box<Xxh3>,
     pub(super) size: u64,
     stored_size: u64,
-    /// Whether something was sent that nothing may name yet.
+    /// Whether chunks were sent but the body is incomplete, so that a drop has to delete them.
     is_orphan: bool,
 }
 
@@ -67,7 +68,7 @@ impl BodyWriter {
             transfer: Transfer::new(&core.session, Priority::Mail),
             plain: Vec::new(),
             frames: Vec::new(),
-            first: None,
+            head_frames: None,
             count: 1,
             under_way: JoinSet::new(),
             hash: Box::new(Xxh3::new()),
@@ -92,10 +93,9 @@ impl BodyWriter {
     }
 
     pub(super) fn chunks(&self, shared: bool) -> Body {
-        let (blob, count) = (self.blob, self.count);
         Body::Chunks {
-            blob,
-            count,
+            blob: self.blob,
+            count: self.count,
             shared,
         }
     }
@@ -103,12 +103,12 @@ impl BodyWriter {
     pub(super) async fn feed(&mut self, mut piece: &[u8]) -> StoreResult<()> {
         while !piece.is_empty() {
             let room = MAX_FRAME_SIZE - self.plain.len();
-            let (now, later) = piece.split_at(room.min(piece.len()));
+            let (part, rest) = piece.split_at(room.min(piece.len()));
             if self.size > 0 {
                 self.plain.reserve_exact(room);
             }
-            self.plain.extend_from_slice(now);
-            piece = later;
+            self.plain.extend_from_slice(part);
+            piece = rest;
             if self.plain.len() == MAX_FRAME_SIZE {
                 self.end_frame().await?;
             }
@@ -121,9 +121,9 @@ impl BodyWriter {
         if !self.plain.is_empty() {
             self.end_frame().await?;
         }
-        if self.first.is_some() {
-            let last = std::mem::take(&mut self.frames);
-            self.send_chunk(last).await?;
+        if self.head_frames.is_some() {
+            let last_chunk = std::mem::take(&mut self.frames);
+            self.send_chunk(last_chunk).await?;
         }
         Ok(())
     }
@@ -131,6 +131,7 @@ impl BodyWriter {
     async fn end_frame(&mut self) -> StoreResult<()> {
         self.hash.update(&self.plain);
         self.size += octets(self.plain.len());
+
         let codec = if self.core.all_nodes_know(Feature::Zstd) {
             Codec::Zstd
         } else {
@@ -139,14 +140,16 @@ impl BodyWriter {
         let mut frame = Vec::new();
         frames::put(&mut frame, &std::mem::take(&mut self.plain), codec);
         self.stored_size += octets(frame.len());
+
         if self.frames.len() + frame.len() <= MAX_CHUNK_SIZE {
             self.frames.reserve_exact(frame.len());
             self.frames.append(&mut frame);
             return Ok(());
         }
+
         let chunk = std::mem::replace(&mut self.frames, frame);
-        if self.first.is_none() {
-            self.first = Some(chunk);
+        if self.head_frames.is_none() {
+            self.head_frames = Some(chunk);
             return Ok(());
         }
         self.send_chunk(chunk).await
@@ -155,14 +158,16 @@ impl BodyWriter {
     async fn send_chunk(&mut self, chunk: Vec<u8>) -> StoreResult<()> {
         let permit = self.transfer.admit_chunk(chunk.len()).await?;
         while let Some(joined) = self.under_way.try_join_next() {
-            written(joined)?;
+            write_result(joined)?;
         }
-        let n = self.count;
+
+        let number = self.count;
         let too_large = || StoreError::new(ErrorKind::Unavailable(Reason::Full), WRITE);
-        self.count = n.checked_add(1).ok_or_else(too_large)?;
+        self.count = number.checked_add(1).ok_or_else(too_large)?;
+
         let change = vec![(
             Cql::PutChunk,
-            row![self.blob, n, chunk, Micros::of(self.id)],
+            row![self.blob, number, chunk, Micros::of(self.id)],
         )];
         self.send(
             change,
@@ -183,12 +188,12 @@ impl BodyWriter {
 
     /// Waits until the head of a large body may be sent.
     pub(super) async fn admit_head(&mut self) -> StoreResult<WindowPermit> {
-        let bytes = self.first.as_ref().unwrap_or(&self.frames).len();
+        let bytes = self.head_frames.as_ref().unwrap_or(&self.frames).len();
         self.transfer.admit_chunk(bytes).await
     }
 
-    /// Writes the head, and the set of `sharers` that keeps a shared body. Returns when they and
-    /// all chunks are acknowledged.
+    /// Writes the head, and the set of `sharers` that keeps a shared body. Returns when these
+    /// writes and all chunks are acknowledged.
     pub(super) async fn put_head(
         &mut self,
         owners: &[BodyOwner],
@@ -196,25 +201,32 @@ impl BodyWriter {
         permit: Option<WindowPermit>,
         deadline: Deadline,
     ) -> StoreResult<()> {
-        let (blob, at) = (self.blob, Micros::of(self.id));
-        let keys = owners
+        let blob = self.blob;
+        let at = Micros::of(self.id);
+
+        let frames = self
+            .head_frames
+            .take()
+            .unwrap_or_else(|| std::mem::take(&mut self.frames));
+        let owner_keys: Vec<u8> = owners
             .iter()
-            .flat_map(|(account, bucket)| [account.to_key(), bucket.to_key()]);
+            .flat_map(|(account, bucket)| [account.to_key(), bucket.to_key()])
+            .flatten()
+            .collect();
         let head = row![
             blob,
             0_i16,
-            self.first
-                .take()
-                .unwrap_or_else(|| std::mem::take(&mut self.frames)),
+            frames,
             bigint(self.size),
             bigint(self.stored_size),
             self.count,
             FORMAT,
             &self.hash()[..],
-            keys.flatten().collect::<Vec<u8>>(),
+            owner_keys,
             at,
         ];
         self.send(vec![(Cql::PutHead, head)], permit, deadline);
+
         if !sharers.is_empty() {
             let total = i32::try_from(sharers.len()).unwrap_or(i32::MAX);
             let refs = sharers
@@ -222,16 +234,18 @@ impl BodyWriter {
                 .map(|&owner| (Cql::PutRef, row![blob, total, owner, at]));
             self.send(refs.collect(), None, deadline);
         }
+
         while let Some(joined) = self.under_way.join_next().await {
-            written(joined)?;
+            write_result(joined)?;
         }
         self.is_orphan = false;
         Ok(())
     }
 }
 
-/// If a part is uncertain, the message has failed, and is not uncertain itself: nothing names it.
-fn written(joined: Result<StoreResult<()>, JoinError>) -> StoreResult<()> {
+/// The result of a write task. An indeterminate write is a definite failure of the message, since
+/// no row refers to the body yet.
+fn write_result(joined: Result<StoreResult<()>, JoinError>) -> StoreResult<()> {
     joined
         .map_err(|error| unexpected_answer(WRITE, error))?
         .map_err(unlisted)
@@ -243,7 +257,10 @@ impl Drop for BodyWriter {
         if !self.is_orphan {
             return;
         }
-        let (id, blob, count) = (self.id, self.blob, self.count);
+
+        let Self {
+            id, blob, count, ..
+        } = *self;
         let mut under_way = std::mem::take(&mut self.under_way);
         self.core.in_background(move |core| async move {
             while under_way.join_next().await.is_some() {}

@@ -87,7 +87,7 @@ struct Commit {
     core: Arc<Core>,
     id: MessageId,
     body: BodyWriter,
-    /// When the peer's time is over, unless the body waits for the window again.
+    /// Deadline for the reply to the client. Later waits for the window extend it.
     ends_at: Moment,
     waited_before: Duration,
     /// The number of the first row in the queue: not zero if the ID was used before.

@@ -20,7 +20,7 @@ use crate::rows::row;
 use crate::statements::Cql;
 
 impl Core {
-    /// Whether the delivery of a record may have begun with copies, and a trash may name them.
+    /// Whether the delivery may have tried inline copies first, to which a trash entry may refer.
     pub(super) fn may_lack_copies(&self, id: MessageId, record: &SpoolRecord) -> bool {
         record.queued.is_none()
             && record.blob == id
@@ -28,19 +28,24 @@ impl Core {
             && self.all_nodes_know(Feature::Trash)
     }
 
-    /// Writes the copies from the shared body. Call it after the rows: a scrub takes a copy without
-    /// a row for the rest of a removal.
+    /// Writes the copies from the shared body. Call it after the rows: a scrub treats a copy
+    /// without a row as a leftover of a removal.
     pub(super) async fn complete_copies(&self, record: &SpoolRecord) -> StoreResult<()> {
-        let (session, key) = (&self.session, row![record.blob, 0_i16]);
-        let read =
-            session.read_at::<ChunkCells>(ConsistencyProfile::Read, SWEEP, Cql::ReadChunk, key);
-        let Some((Some(frames), _, _, _, _, Some(hash), _)) = read.await?.pop() else {
+        let session = &self.session;
+        let head_key = row![record.blob, 0_i16];
+        let head = session
+            .read_at::<ChunkCells>(ConsistencyProfile::Read, SWEEP, Cql::ReadChunk, head_key)
+            .await?
+            .pop();
+        let Some((Some(frames), _, _, _, _, Some(hash), _)) = head else {
             return Ok(());
         };
         if frames.len() > MAX_INLINE_SIZE || frames.len() * record.shares.len() > MAX_COPIES_SIZE {
             return Ok(());
         }
-        let (deadline, mut puts) = (session.deadline(CHANGE_TIMEOUT), Vec::new());
+
+        let deadline = session.deadline(CHANGE_TIMEOUT);
+        let mut puts = Vec::new();
         for share in &record.shares {
             puts.push(session.change(SWEEP, deadline, vec![inline_body(share, &frames, &hash)]));
         }

@@ -112,7 +112,7 @@ impl Core {
         let buckets = by_bucket(&locations);
         match trash {
             Some(times) => {
-                let moved = self.move_rows(account, (&ids, &locations), times, deadline);
+                let moved = self.move_rows(account, &ids, &locations, times, deadline);
                 Box::pin(moved).await?;
             }
             None => self.drop_rows(account, &buckets, deadline).await?,

@@ -5,8 +5,8 @@
 //! 1. The bucket is listed in the directory of the trash, under the day of expiry.
 //! 2. One mutation deletes the rows and writes the entries. The bodies stay where they are.
 //!
-//! A permanent removal knows nothing of the trash, which a cut may hide from it anyway. If it meets
-//! the owner's removal on another node, it leaves an entry without a body, which expires as usual.
+//! A permanent removal ignores the trash, which it might not see during a cut anyway. If it races
+//! with the owner's removal on another node, an entry without a body remains and expires as usual.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -33,16 +33,16 @@ use crate::statements::Cql;
 const READ: Verb = "read the trash";
 const PURGE: Verb = "purge the trash";
 
-/// An older heartbeat of a living node shows a wrong clock.
+/// If the heartbeat of a live node looks older than this, the clocks differ.
 const MAX_BEAT_AGE: Duration = Duration::from_mins(2);
 
 /// The rows of the messages of a removal, by bucket and ID.
 type MovingRows = BTreeMap<(MessageId, MessageId), ListedMessage>;
 
-/// The ID and the entry.
+/// The message ID and the encoded [`TrashRow`].
 pub(crate) type TrashCells = (CqlTimeuuid, Option<Vec<u8>>);
 
-/// The buckets that may have trash, each with its days and the write times of their rows.
+/// The buckets that may have trash, each with its days of expiry and their write timestamps.
 type TrashDirectory = BTreeMap<MessageId, BTreeMap<i64, Micros>>;
 
 impl Trash for Cassandra {
@@ -68,6 +68,7 @@ impl Trash for Cassandra {
             let _guard = self.core.session.enter_limited(READ)?;
             let mut directory = self.core.trash_directory(account).await?;
             directory.retain(|&bucket, _| before.is_none_or(|key| bucket <= key.bucket));
+
             let mut entries = Vec::new();
             while entries.len() < limit
                 && let Some((bucket, _)) = directory.pop_last()
@@ -76,8 +77,9 @@ impl Trash for Cassandra {
                     .core
                     .trashed(ConsistencyProfile::Read, account, bucket)
                     .await?;
-                let all = rows.into_values().rev().map(TrashEntry::from);
-                entries.extend(all.filter(|entry| before.is_none_or(|key| entry.key < key)));
+                let newest_first = rows.into_values().rev().map(TrashEntry::from);
+                entries
+                    .extend(newest_first.filter(|entry| before.is_none_or(|key| entry.key < key)));
             }
             entries.truncate(limit);
             Ok(entries)
@@ -92,35 +94,39 @@ impl Trash for Cassandra {
         Box::pin(async move {
             let session = &self.core.session;
             let _guard = session.enter_limited(OPEN)?;
-            let read = session.read(OPEN, Cql::ReadTrashed, row![account, key.bucket, key.id]);
-            let found = read.await?.pop();
-            let cells = found.ok_or_else(|| StoreError::new(ErrorKind::Missing, OPEN))?;
+
+            let cells = session
+                .read(OPEN, Cql::ReadTrashed, row![account, key.bucket, key.id])
+                .await?
+                .pop()
+                .ok_or_else(|| StoreError::new(ErrorKind::Missing, OPEN))?;
             self.core
                 .open_unlisted(account, decode(key.bucket, cells)?.listed)
                 .await
         })
     }
 
-    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         Box::pin(async move {
             let _guard = self.core.session.enter(PURGE)?;
-            let which = match which {
+            let selection = match selection {
                 Purge::Expired(now, is_proven) => {
                     Purge::Expired(now.before(self.core.clock_lead()), is_proven)
                 }
                 other => other,
             };
-            self.core.purge(account, which).await
+            self.core.purge(account, selection).await
         })
     }
 }
 
 impl Core {
-    /// Moves messages into the trash. `ids` are sorted, and `locations` are those that are known.
+    /// Moves messages into the trash. `ids` must be sorted; `locations` may cover only some.
     pub(super) async fn move_rows(
         &self,
         account: AccountId,
-        (ids, locations): (&[MessageId], &[MessageLocation]),
+        ids: &[MessageId],
+        locations: &[MessageLocation],
         times: TrashTimes,
         deadline: Deadline,
     ) -> StoreResult<()> {
@@ -134,34 +140,39 @@ impl Core {
                 rows.insert((row.location.bucket, row.location.id), row);
             }
         }
-        let searched = self.add_moved(account, ids, times, &mut rows).await;
-        let known = locations.iter().map(|one| (one.bucket, one.id));
-        let keys = Vec::from_iter(known.chain(rows.keys().copied()).collect::<BTreeSet<_>>());
-        let (mut days, mut moves) = (CqlChange::new(), Vec::new());
-        let (day, now) = (day_of(times.kept_until), self.clock().wall());
-        for of_bucket in keys.chunk_by(|one, other| one.0 == other.0) {
-            days.extend(list_day(account, of_bucket[0].0, day, now));
-            for some in of_bucket.chunks(MAX_REMOVALS_PER_BATCH) {
-                let mut change = CqlChange::new();
-                for &(bucket, id) in some {
-                    let at = Micros::of(id).plus(1);
-                    change.push((Cql::DropRow, row![at, account, bucket, id]));
-                    if let Some(listed) = rows.remove(&(bucket, id)) {
-                        let entry = TrashRow { listed, times }.encode();
-                        change.push((Cql::PutTrashed, row![account, bucket, id, entry, at]));
-                    }
-                }
-                moves.push(change);
+
+        // If this search fails, the rows that were found are still moved.
+        let search_result = self.add_moved(account, ids, times, &mut rows).await;
+
+        let keys: BTreeSet<_> = locations
+            .iter()
+            .map(|location| (location.bucket, location.id))
+            .chain(rows.keys().copied())
+            .collect();
+        let keys = Vec::from_iter(keys);
+        let expiry_day = day_of(times.kept_until);
+        let now = self.clock().wall();
+
+        let mut directory_change = CqlChange::new();
+        let mut moves = Vec::new();
+        for bucket_keys in keys.chunk_by(|(bucket, _), (next_bucket, _)| bucket == next_bucket) {
+            let (bucket, _) = bucket_keys[0];
+            directory_change.extend(list_day(account, bucket, expiry_day, now));
+            for batch in bucket_keys.chunks(MAX_REMOVALS_PER_BATCH) {
+                moves.push(move_mutation(account, batch, &mut rows, times));
             }
         }
-        self.session.change(REMOVE, deadline, days).await?;
+
+        self.session
+            .change(REMOVE, deadline, directory_change)
+            .await?;
         self.send_removals(moves, deadline).await?;
-        searched.map_err(|error| StoreError::caused(ErrorKind::Indeterminate, REMOVE, error))
+        search_result.map_err(|error| StoreError::caused(ErrorKind::Indeterminate, REMOVE, error))
     }
 
-    /// Adds the rows that another session has just moved, so that they are written again. It may
-    /// have reached only one replica; a listing spreads the tombstone from there, but not the
-    /// entry.
+    /// Adds the rows that another session has just moved, so that they are written again. Its
+    /// write may have reached only one replica. Read repair during a listing spreads the tombstone
+    /// from there, but not the trash entry.
     async fn add_moved(
         &self,
         account: AccountId,
@@ -169,24 +180,25 @@ impl Core {
         times: TrashTimes,
         rows: &mut MovingRows,
     ) -> StoreResult<()> {
-        let mut missing: BTreeSet<_> = ids.iter().collect();
+        let mut missing_ids: BTreeSet<_> = ids.iter().collect();
         for (_, id) in rows.keys() {
-            missing.remove(id);
+            missing_ids.remove(id);
         }
-        if missing.is_empty() {
+        if missing_ids.is_empty() {
             return Ok(());
         }
+
         let mut directory = self.trash_directory(account).await?;
         directory.retain(|_, days| days.keys().any(|day| day + 1 >= day_of(times.kept_until)));
         for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let mut buckets = directory.keys().rev();
-            while !missing.is_empty()
+            while !missing_ids.is_empty()
                 && let Some(&bucket) = buckets.next()
             {
-                let mut moved = self.trashed(level, account, bucket).await?;
-                moved.retain(|id, _| missing.remove(id));
+                let mut moved_rows = self.trashed(level, account, bucket).await?;
+                moved_rows.retain(|id, _| missing_ids.remove(id));
                 rows.extend(
-                    moved
+                    moved_rows
                         .into_iter()
                         .map(|(id, row)| ((bucket, id), row.listed)),
                 );
@@ -195,53 +207,59 @@ impl Core {
         Ok(())
     }
 
-    /// How far this node's clock is ahead of the slowest one that dates entries.
+    /// How far this node's clock is ahead of the slowest live node's, which also dates trash
+    /// entries. Zero if the age of a heartbeat explains the difference.
     fn clock_lead(&self) -> Duration {
-        let slowest = self
-            .membership
-            .of_others(|others| others.living().map(|last| last.beat).min());
-        let slowest = slowest.map(|millis| UnixTime::from_secs(millis.unsigned_abs() / 1000));
-        let lead = slowest.map(|beat| self.clock().wall().since(beat));
-        lead.filter(|lead| *lead > MAX_BEAT_AGE).unwrap_or_default()
+        self.membership
+            .of_others(|others| others.living().map(|last| last.beat).min())
+            .map(|millis| UnixTime::from_secs(millis.unsigned_abs() / 1000))
+            .map(|oldest_beat| self.clock().wall().since(oldest_beat))
+            .filter(|lead| *lead > MAX_BEAT_AGE)
+            .unwrap_or_default()
     }
 
-    async fn purge(&self, account: AccountId, which: Purge<'_>) -> StoreResult<Usage> {
-        // An administrator can make room also while a data center is away.
-        let (level, today) = match which {
+    async fn purge(&self, account: AccountId, selection: Purge<'_>) -> StoreResult<Usage> {
+        // An administrator can make room even while a data center is unreachable.
+        let (level, today) = match selection {
             Purge::Expired(now, _) => (ConsistencyProfile::Heal, Some(day_of(now))),
             Purge::RemovedBefore(_) | Purge::Message(_) | Purge::All => {
                 (ConsistencyProfile::Read, None)
             }
         };
-        let mut sum = Usage::default();
+
+        let mut total = Usage::default();
         for (bucket, days) in self.trash_directory(account).await? {
             if today.is_some_and(|today| days.keys().all(|&day| day > today)) {
                 continue;
             }
-            let (mut purged, mut needed) = (Vec::new(), BTreeSet::new());
+
+            let mut locations = Vec::new();
+            let mut days_in_use = BTreeSet::new();
             for row in self.trashed(level, account, bucket).await?.into_values() {
-                if which.selects(row.listed.location.id, row.times) {
-                    sum = sum.plus(Usage::of_one(row.listed.size));
-                    purged.push(row.listed.location);
+                if selection.selects(row.listed.location.id, row.times) {
+                    total = total.plus(Usage::of_one(row.listed.size));
+                    locations.push(row.listed.location);
                 } else {
-                    needed.insert(day_of(row.times.kept_until));
+                    days_in_use.insert(day_of(row.times.kept_until));
                 }
             }
-            for some in purged.chunks(MAX_REMOVALS_PER_BATCH) {
-                self.send_purge(purges(account, some)).await?;
+
+            for batch in locations.chunks(MAX_REMOVALS_PER_BATCH) {
+                self.send_purge(purge_mutation(account, batch)).await?;
                 // Awaited, so that a large purge leaves room for mail.
-                if let Err(error) = self.drop_bodies_now(account, some).await {
+                if let Err(error) = self.drop_bodies_now(account, batch).await {
                     tracing::warn!(?error, "could not delete a body, a scrub will");
                 }
             }
+
             // Until a day is over, a removal may be between its two steps.
-            let done = days
+            let finished_days = days
                 .into_iter()
-                .filter(|(day, _)| Some(*day) < today && !needed.contains(day));
-            let change = unlist_days(account, bucket, done);
+                .filter(|(day, _)| Some(*day) < today && !days_in_use.contains(day));
+            let change = unlist_days(account, bucket, finished_days);
             self.send_purge(change).await?;
         }
-        Ok(sum)
+        Ok(total)
     }
 
     /// Deletes the trash of a removed account, with its directory.
@@ -261,11 +279,13 @@ impl Core {
 
     async fn trash_directory(&self, account: AccountId) -> StoreResult<TrashDirectory> {
         type DayCells = (i64, CqlTimeuuid, Option<bool>, Option<i64>);
-        let read = self
+        let rows = self
             .session
-            .read::<DayCells>(READ, Cql::ReadTrashDays, row![account]);
+            .read::<DayCells>(READ, Cql::ReadTrashDays, row![account])
+            .await?;
+
         let mut directory = TrashDirectory::new();
-        for (day, bucket, _, written_at) in read.await? {
+        for (day, bucket, _, written_at) in rows {
             let bucket = id_of(bucket).ok_or_else(|| corrupt(READ, "a bucket is damaged"))?;
             directory
                 .entry(bucket)
@@ -275,24 +295,27 @@ impl Core {
         Ok(directory)
     }
 
-    /// The entries of one bucket, at the level of a profile.
+    /// Reads the trash entries of one bucket.
     pub(crate) async fn trashed(
         &self,
         level: ConsistencyProfile,
         account: AccountId,
         bucket: MessageId,
     ) -> StoreResult<BTreeMap<MessageId, TrashRow>> {
-        let read = self
-            .session
-            .read_at(level, READ, Cql::ListTrashed, row![account, bucket]);
-        let entry = |cells| decode(bucket, cells).map(|row| (row.listed.location.id, row));
-        read.await?.into_iter().map(entry).collect()
+        self.session
+            .read_at(level, READ, Cql::ListTrashed, row![account, bucket])
+            .await?
+            .into_iter()
+            .map(|cells| decode(bucket, cells).map(|row| (row.listed.location.id, row)))
+            .collect()
     }
 }
 
-pub(crate) fn decode(bucket: MessageId, (id, cell): TrashCells) -> StoreResult<TrashRow> {
-    let row = id_of(id).and_then(|id| TrashRow::decode(bucket, id, &cell?));
-    row.ok_or_else(|| corrupt(READ, "an entry of the trash is damaged"))
+pub(crate) fn decode(bucket: MessageId, cells: TrashCells) -> StoreResult<TrashRow> {
+    let (id, entry) = cells;
+    id_of(id)
+        .and_then(|id| TrashRow::decode(bucket, id, &entry?))
+        .ok_or_else(|| corrupt(READ, "an entry of the trash is damaged"))
 }
 
 /// Days since 1970.
@@ -320,9 +343,29 @@ fn unlist_days(
         .collect()
 }
 
+/// The mutation that deletes rows of one bucket, and writes a trash entry for each that it can take
+/// out of `rows`.
+fn move_mutation(
+    account: AccountId,
+    keys: &[(MessageId, MessageId)],
+    rows: &mut MovingRows,
+    times: TrashTimes,
+) -> CqlChange {
+    let mut change = CqlChange::new();
+    for &(bucket, id) in keys {
+        let at = Micros::of(id).plus(1);
+        change.push((Cql::DropRow, row![at, account, bucket, id]));
+        if let Some(listed) = rows.remove(&(bucket, id)) {
+            let entry = TrashRow { listed, times }.encode();
+            change.push((Cql::PutTrashed, row![account, bucket, id, entry, at]));
+        }
+    }
+    change
+}
+
 /// The mutation that deletes entries of one bucket. It deletes their rows once more: a repair may
 /// have brought a replica the entry without the tombstone.
-fn purges(account: AccountId, locations: &[MessageLocation]) -> CqlChange {
+fn purge_mutation(account: AccountId, locations: &[MessageLocation]) -> CqlChange {
     let mut change = drops(account, locations);
     for &MessageLocation { id, bucket, .. } in locations {
         let at = Micros::of(id).plus(2);

@@ -1,7 +1,7 @@
 //! An entry of the trash, in one cell.
 //!
-//! Both sides of a cut may remove a message. They write at the same time, so Cassandra keeps the
-//! greater cell: the one with the later expiry, whole.
+//! Both sides of a cut may remove a message. They use the same write timestamp, so Cassandra keeps
+//! the greater cell: the whole entry with the later expiry.
 
 use std::str::FromStr;
 
@@ -20,7 +20,9 @@ pub(crate) struct TrashRow {
 
 impl TrashRow {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let (listed, mut cell) = (&self.listed, self.times.encode());
+        let listed = &self.listed;
+        let mut cell = self.times.encode();
+
         cell.push(u8::from(listed.location.body != Body::Inline));
         if let Body::Chunks {
             blob,
@@ -32,6 +34,7 @@ impl TrashRow {
             cell.extend(count.to_be_bytes());
             cell.push(shared.into());
         }
+
         put_varint(&mut cell, listed.size);
         put_optional(&mut cell, listed.surrogate_size.map(SurrogateSize::octets));
         put_optional(&mut cell, listed.recipient.as_ref());
@@ -42,14 +45,16 @@ impl TrashRow {
     pub(crate) fn decode(bucket: MessageId, id: MessageId, cell: &[u8]) -> Option<Self> {
         let cell = &mut Decoder(cell);
         let times = TrashTimes::decode(cell)?;
+
         let chunks = cell.option(|cell| {
             Some(Body::Chunks {
                 blob: MessageId::from_key(cell.array()?),
                 count: i16::from_be_bytes(cell.array()?),
                 shared: cell.u8()? != 0,
             })
-        });
-        let body = chunks?.unwrap_or(Body::Inline);
+        })?;
+        let body = chunks.unwrap_or(Body::Inline);
+
         let listed = ListedMessage {
             location: MessageLocation { id, bucket, body },
             size: cell.varint()?,
