@@ -12,16 +12,17 @@ impl Copier<'_> {
     /// Returns the accounts whose mail has to be copied.
     pub(super) async fn copy_addresses(&self) -> Result<Vec<(Address, AccountId)>, CopyError> {
         if self.mirror.is_some() {
-            // First, while each account of the target still has its address.
+            // Remove first, while each account of the target still has its address.
             let remove = |address, entry| self.remove_if_gone(address, entry);
             self.for_each_record(&**self.target, CopyError::Target, remove)
                 .await?;
         }
+
         let accounts = &Mutex::new(Vec::new());
         let copy = |address, entry| async move {
             self.report.lock().addresses += 1;
-            let is_there = self.copy_record(&address, &entry).await?;
-            if let (true, AddressEntry::Account { id, .. }) = (is_there, entry) {
+            let is_copied = self.copy_record(&address, &entry).await?;
+            if is_copied && let AddressEntry::Account { id, .. } = entry {
                 self.report.lock().accounts += 1;
                 self.progress.account_is_known();
                 accounts.lock().push((address, id));
@@ -30,17 +31,18 @@ impl Copier<'_> {
         };
         self.for_each_record(&**self.source, CopyError::Source, copy)
             .await?;
+
         Ok(std::mem::take(&mut accounts.lock()))
     }
 
-    /// Reads all records once more; skips those that are reported already.
+    /// Compares all address records with the target, except those that have a fault already.
     pub(super) async fn verify_addresses(&self) -> Result<(), CopyError> {
         let verify = |address, entry| async move {
-            let is_known = self.report.lock().faults.iter().any(|fault| {
+            let is_reported = self.report.lock().faults.iter().any(|fault| {
                 matches!(fault, CopyFault::Address(known) | CopyFault::NoAccount(known)
                     if *known == address)
             });
-            if !is_known && !self.is_same(&address, &entry).await? {
+            if !is_reported && !self.is_same(&address, &entry).await? {
                 self.add_fault(CopyFault::Address(address));
             }
             Ok(())
@@ -52,12 +54,12 @@ impl Copier<'_> {
     async fn for_each_record<F: Future<Output = Result<(), CopyError>>>(
         &self,
         store: &dyn Store,
-        failed: fn(StoreError) -> CopyError,
+        wrap_error: fn(StoreError) -> CopyError,
         step: impl Fn(Address, AddressEntry) -> F,
     ) -> Result<(), CopyError> {
         let mut after = None;
         loop {
-            let page = store.records(after, PAGE_SIZE).await.map_err(failed)?;
+            let page = store.records(after, PAGE_SIZE).await.map_err(wrap_error)?;
             let Some((last, _)) = page.last() else {
                 return Ok(());
             };
@@ -73,10 +75,11 @@ impl Copier<'_> {
         let AddressEntry::Account { id, .. } = entry else {
             return Ok(());
         };
+
         let account = self.source.account(id).await.map_err(CopyError::Source)?;
         if account.is_none() && self.may_replace().await? {
-            let listed = self.target.list(id).await.map_err(CopyError::Target)?;
-            self.report.lock().removed += listed.len() as u64;
+            let messages = self.target.list(id).await.map_err(CopyError::Target)?;
+            self.report.lock().removed += messages.len() as u64;
             self.clear_sets(SetOwner::Account(id)).await?;
             self.target
                 .remove_account(address)
@@ -100,12 +103,13 @@ impl Copier<'_> {
         if self.mirror.is_some() && self.is_same(address, entry).await? {
             return Ok(true);
         }
-        let written = if self.may_replace().await? {
+
+        let write = if self.may_replace().await? {
             self.target.overwrite(address.clone(), adoption)
         } else {
             self.target.adopt(address.clone(), adoption)
         };
-        match written.await {
+        match write.await {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::Conflict => {
                 self.add_fault(CopyFault::Address(address.clone()));
@@ -142,20 +146,26 @@ impl Copier<'_> {
         }))
     }
 
+    /// Whether the target has this address, and its account if any, as the source has them.
     async fn is_same(&self, address: &Address, entry: &AddressEntry) -> Result<bool, CopyError> {
         let adoption = self.adoption(entry).await.map_err(CopyError::Source)?;
-        let there = self.target.resolve(address.clone()).await;
-        let there = there.map_err(CopyError::Target)?;
+        let target_entry = self
+            .target
+            .resolve(address.clone())
+            .await
+            .map_err(CopyError::Target)?;
         let Some(adoption) = adoption else {
             return Ok(false);
         };
+
         let is_covered = match self.mirror {
-            Some(_) => there.as_ref() == Some(entry),
-            None => adoption.over(there.as_ref()) == Ok(None),
+            Some(_) => target_entry.as_ref() == Some(entry),
+            None => adoption.over(target_entry.as_ref()) == Ok(None),
         };
         if !is_covered {
             return Ok(false);
         }
+
         let Adoption::Account {
             profile,
             credentials,
@@ -167,7 +177,7 @@ impl Copier<'_> {
         let AddressEntry::Account { id, .. } = *entry else {
             return Ok(false);
         };
-        let there = self.target.account(id).await.map_err(CopyError::Target)?;
-        Ok(there == Some((profile, credentials)))
+        let target_account = self.target.account(id).await.map_err(CopyError::Target)?;
+        Ok(target_account == Some((profile, credentials)))
     }
 }

@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, transfer};
 use super::{Copier, CopyError, CopyFault, MessageFault};
-use crate::{Reason, StoreError, StoreResult};
+use crate::{Reason, Store, StoreError, StoreResult};
 
 /// Messages that are removed within one timeout.
 const MAX_REMOVALS: usize = 1000;
@@ -43,6 +43,43 @@ enum CopyState {
     Unread,
     /// The source cannot read it.
     Damaged,
+}
+
+/// A message whose body has to be compared between source and target.
+struct BodyCheck {
+    /// The message's index in the listing of the source.
+    index: usize,
+    source_id: MessageId,
+    target_id: MessageId,
+    state: CopyState,
+}
+
+impl BodyCheck {
+    /// Reads the body back from the target; `None` if it equals the source's.
+    async fn find_fault(
+        &self,
+        source: &dyn Store,
+        target: &dyn Store,
+        account: AccountId,
+    ) -> Result<Option<MessageFault>, CopyError> {
+        let source_checksum = match self.state {
+            CopyState::Written(checksum) => Some(checksum),
+            CopyState::Unread | CopyState::Damaged => {
+                checksum_of(source.open(account, self.source_id))
+                    .await
+                    .map_err(CopyError::Source)?
+            }
+        };
+        let target_checksum = checksum_of(target.open(account, self.target_id))
+            .await
+            .map_err(CopyError::Target)?;
+
+        Ok(match source_checksum {
+            None => Some(MessageFault::DamagedAtSource),
+            Some(_) if target_checksum == source_checksum => None,
+            Some(_) => Some(MessageFault::DifferentBytes),
+        })
+    }
 }
 
 impl Copier<'_> {
@@ -164,70 +201,92 @@ impl Copier<'_> {
         states: &[CopyState],
         listed: &TargetListing,
     ) -> Result<(), CopyError> {
-        let mut wrong = BTreeMap::new();
-        let mut futures = Vec::new();
-        for (at, entry) in wanted.iter().enumerate() {
-            let mut report = self.report.lock();
-            report.octets = report.octets.saturating_add(entry.size);
-            let Some(id) = listed.id_of(account, entry) else {
-                let what = match states[at] {
-                    CopyState::Damaged => MessageFault::DamagedAtSource,
-                    CopyState::Written(_) | CopyState::Unread => MessageFault::NotListed,
-                };
-                wrong.insert(at, what);
-                continue;
-            };
-            match states[at] {
-                CopyState::Written(_) => report.messages += 1,
-                CopyState::Unread | CopyState::Damaged => report.present += 1,
-            }
-            report.renamed += u64::from(id != entry.id);
-            let was_verified = self.mirror.is_some_and(|it| it.is_verified(id));
-            if matches!(states[at], CopyState::Written(_)) || !was_verified {
-                futures.push((at, entry.id, id, states[at]));
-            }
-        }
-        let (source, target) = (self.source, self.target);
-        let futures = futures.into_iter().map(|(at, from, id, state)| {
-            let (source, target) = (Arc::clone(source), Arc::clone(target));
-            async move {
-                let expected = match state {
-                    CopyState::Written(checksum) => Some(checksum),
-                    CopyState::Unread | CopyState::Damaged => {
-                        checksum_of(source.open(account, from))
-                            .await
-                            .map_err(CopyError::Source)?
-                    }
-                };
-                let found = checksum_of(target.open(account, id)).await;
-                Ok((at, expected, found.map_err(CopyError::Target)?))
-            }
-        });
-        let progress = self.progress;
-        run_each(
-            self.options.max_concurrent,
-            futures,
-            |(at, expected, found)| {
-                progress.message_is_verified();
-                match expected {
-                    None => {
-                        wrong.insert(at, MessageFault::DamagedAtSource);
-                    }
-                    Some(_) if found == expected => {}
-                    Some(_) => {
-                        wrong.insert(at, MessageFault::DifferentBytes);
-                    }
-                }
-            },
-        )
-        .await?;
-        let faults = wrong.into_iter().map(|(at, what)| CopyFault::Message {
+        let mut faults = BTreeMap::new();
+        let checks = self.verify_listing(account, wanted, states, listed, &mut faults);
+        self.verify_bodies(account, checks, &mut faults).await?;
+
+        let faults = faults.into_iter().map(|(index, what)| CopyFault::Message {
             address: address.clone(),
-            uidl: wanted[at].uidl(),
+            uidl: wanted[index].uidl(),
             what,
         });
         self.report.lock().faults.extend(faults);
         Ok(())
+    }
+
+    /// Counts the messages for the report, and adds a fault for each that the target does not list.
+    /// Returns the bodies that still have to be compared.
+    fn verify_listing(
+        &self,
+        account: AccountId,
+        wanted: &[MaildropEntry],
+        states: &[CopyState],
+        listed: &TargetListing,
+        faults: &mut BTreeMap<usize, MessageFault>,
+    ) -> Vec<BodyCheck> {
+        let mut checks = Vec::new();
+        for (index, entry) in wanted.iter().enumerate() {
+            let state = states[index];
+            let mut report = self.report.lock();
+            report.octets = report.octets.saturating_add(entry.size);
+
+            let Some(target_id) = listed.id_of(account, entry) else {
+                let fault = match state {
+                    CopyState::Damaged => MessageFault::DamagedAtSource,
+                    CopyState::Written(_) | CopyState::Unread => MessageFault::NotListed,
+                };
+                faults.insert(index, fault);
+                continue;
+            };
+
+            match state {
+                CopyState::Written(_) => report.messages += 1,
+                CopyState::Unread | CopyState::Damaged => report.present += 1,
+            }
+            report.renamed += u64::from(target_id != entry.id);
+
+            let was_verified = self
+                .mirror
+                .is_some_and(|mirror| mirror.is_verified(target_id));
+            if matches!(state, CopyState::Written(_)) || !was_verified {
+                checks.push(BodyCheck {
+                    index,
+                    source_id: entry.id,
+                    target_id,
+                    state,
+                });
+            }
+        }
+        checks
+    }
+
+    /// Compares bodies concurrently, and adds a fault for each that is damaged or differs.
+    async fn verify_bodies(
+        &self,
+        account: AccountId,
+        checks: Vec<BodyCheck>,
+        faults: &mut BTreeMap<usize, MessageFault>,
+    ) -> Result<(), CopyError> {
+        let comparisons = checks.into_iter().map(|check| {
+            let source = Arc::clone(self.source);
+            let target = Arc::clone(self.target);
+            async move {
+                let fault = check.find_fault(&*source, &*target, account).await?;
+                Ok((check.index, fault))
+            }
+        });
+
+        run_each(
+            self.options.max_concurrent,
+            comparisons,
+            |(index, fault)| {
+                self.progress.message_is_verified();
+                if let Some(fault) = fault {
+                    faults.insert(index, fault);
+                }
+            },
+        )
+        .await
     }
 }
 

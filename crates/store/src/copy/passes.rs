@@ -10,10 +10,11 @@ use cassmail_mail::{MessageId, UnixTime};
 use super::{Copier, CopyError, CopyFault, MessageFault, PassRefusal};
 use crate::{ListedKind, RecordKind, Store, StoreResult};
 
-/// The records in the target: the ID of the source, and the [`CopyPass::as_of`] of the latest pass
-/// that has begun, and that has ended.
+/// The target's record with the ID of the source.
 const MARK: &str = "copy/source";
+/// The target's record with the [`CopyPass::as_of`] of the latest pass that has begun.
 const BEGUN: &str = "copy/begun";
+/// The target's record with the [`CopyPass::as_of`] of the latest pass that verified its messages.
 const VERIFIED: &str = "copy/verified";
 
 /// One pass of a move.
@@ -32,7 +33,7 @@ pub struct CopyPass {
 pub(super) struct Mirror {
     pub(super) pass: CopyPass,
     /// Earlier passes have verified the messages up to this time, in microseconds.
-    verified: Option<u128>,
+    verified_until: Option<u128>,
 }
 
 impl Mirror {
@@ -41,50 +42,63 @@ impl Mirror {
         target: &dyn Store,
         pass: Option<CopyPass>,
     ) -> Result<Option<Self>, CopyError> {
-        let mark = read(target, MARK).await.map_err(CopyError::Target)?;
+        let mark = read_number(target, MARK).await.map_err(CopyError::Target)?;
         let Some(pass) = pass else {
             return mark.map_or(Ok(None), |_| Err(PassRefusal::Marked.into()));
         };
+
         match mark {
             Some(source) if source == pass.source => {}
             Some(_) => return Err(PassRefusal::OtherSource.into()),
             None if pass.is_last => return Err(PassRefusal::NotMarked.into()),
             None if is_empty(target).await.map_err(CopyError::Target)? => {
-                write(target, MARK, pass.source).await?;
+                write_number(target, MARK, pass.source).await?;
             }
             None => return Err(PassRefusal::NotEmpty.into()),
         }
+
         // What a pass removes cannot come back under its ID, so no older state may follow.
         let as_of = pass.as_of.as_micros().into();
-        let begun = read(target, BEGUN).await.map_err(CopyError::Target)?;
-        if begun > Some(as_of) && !pass.is_last {
+        let previous_as_of = read_number(target, BEGUN)
+            .await
+            .map_err(CopyError::Target)?;
+        if previous_as_of > Some(as_of) && !pass.is_last {
             return Err(PassRefusal::OlderSource.into());
         }
-        write(target, BEGUN, as_of).await?;
-        let verified = read(target, VERIFIED).await.map_err(CopyError::Target)?;
-        Ok(Some(Self { pass, verified }))
+        write_number(target, BEGUN, as_of).await?;
+
+        let verified_until = read_number(target, VERIFIED)
+            .await
+            .map_err(CopyError::Target)?;
+        Ok(Some(Self {
+            pass,
+            verified_until,
+        }))
     }
 
-    /// Whether a message that the target has needs no check. A later one may be of a pass that was
-    /// interrupted before it read the message back.
+    /// Whether an earlier pass has verified this message in the target. A newer message may come
+    /// from a pass that was interrupted before it read the message back.
     pub(super) fn is_verified(self, id: MessageId) -> bool {
-        Some(id.minted_at().as_micros().into()) <= self.verified
+        Some(id.minted_at().as_micros().into()) <= self.verified_until
     }
 
-    /// After faults the mark stays, so that the pass can be repeated.
+    /// Records how far messages are verified, and clears the mark after the last pass. After faults
+    /// the mark stays, so that the pass can be repeated.
     pub(super) async fn end(
         self,
         target: &dyn Store,
         faults: &[CopyFault],
     ) -> Result<(), CopyError> {
         self.check_mark(target).await?;
+
         let differs = |fault: &CopyFault| match fault {
             CopyFault::Message { what, .. } => *what == MessageFault::DifferentBytes,
             _ => false,
         };
         if !faults.iter().any(differs) {
-            write(target, VERIFIED, self.pass.as_of.as_micros().into()).await?;
+            write_number(target, VERIFIED, self.pass.as_of.as_micros().into()).await?;
         }
+
         if self.pass.is_last && faults.is_empty() {
             clear_mark(target).await.map_err(CopyError::Target)?;
         }
@@ -92,7 +106,7 @@ impl Mirror {
     }
 
     async fn check_mark(self, target: &dyn Store) -> Result<(), CopyError> {
-        let mark = read(target, MARK).await.map_err(CopyError::Target)?;
+        let mark = read_number(target, MARK).await.map_err(CopyError::Target)?;
         if mark != Some(self.pass.source) {
             return Err(PassRefusal::NotMarked.into());
         }
@@ -101,7 +115,7 @@ impl Mirror {
 }
 
 impl Copier<'_> {
-    /// Whether what was just read of the target may be removed or replaced.
+    /// Whether data of the target may be removed or replaced. Call it after reading that data.
     pub(super) async fn may_replace(&self) -> Result<bool, CopyError> {
         match self.mirror {
             Some(mirror) => mirror.check_mark(&**self.target).await.map(|()| true),
@@ -112,10 +126,10 @@ impl Copier<'_> {
 
 /// Whether a store is the target of a move, and waits for its last pass.
 pub async fn is_marked(store: &dyn Store) -> StoreResult<bool> {
-    Ok(read(store, MARK).await?.is_some())
+    Ok(read_number(store, MARK).await?.is_some())
 }
 
-/// Keeps all later passes away from a store. Returns whether it was waiting for its last pass.
+/// Clears the mark, so that no later pass changes the store. Returns whether it had a mark.
 pub async fn clear_mark(store: &dyn Store) -> StoreResult<bool> {
     let is_marked = is_marked(store).await?;
     if is_marked {
@@ -139,13 +153,15 @@ async fn is_empty(store: &dyn Store) -> StoreResult<bool> {
     Ok(store.records(None, 1).await?.is_empty())
 }
 
-async fn read(store: &dyn Store, name: &str) -> StoreResult<Option<u128>> {
+async fn read_number(store: &dyn Store, name: &str) -> StoreResult<Option<u128>> {
     let row = store.get_row(RecordKind::Keyed, name.to_owned()).await?;
     Ok(row.and_then(|row| str::from_utf8(&row).ok()?.parse().ok()))
 }
 
-async fn write(store: &dyn Store, name: &str, number: u128) -> Result<(), CopyError> {
+async fn write_number(store: &dyn Store, name: &str, number: u128) -> Result<(), CopyError> {
     let row = number.to_string().into_bytes();
-    let put = store.put_row(RecordKind::Keyed, name.to_owned(), row);
-    put.await.map_err(CopyError::Target)
+    store
+        .put_row(RecordKind::Keyed, name.to_owned(), row)
+        .await
+        .map_err(CopyError::Target)
 }

@@ -3,7 +3,7 @@
 //!
 //! Each entry becomes a message of its own, for the recipients that still wait. It keeps its age.
 //! The source may serve again after a last pass that has failed. So the target has a list of these
-//! messages, and the next one cancels those that no longer wait in the source.
+//! messages, and the next attempt cancels those that no longer wait in the source.
 
 use std::collections::BTreeSet;
 
@@ -18,25 +18,36 @@ use crate::{ErrorKind, StoreResult};
 
 impl Copier<'_> {
     pub(super) async fn copy_queue(&self) -> Result<(), CopyError> {
-        let (Some(from), Some(to)) = (self.source.queue(), self.target.queue()) else {
+        let Some(source_queue) = self.source.queue() else {
             return Ok(());
         };
-        let last_pass = self.mirror.map(|it| it.pass).filter(|pass| pass.is_last);
-        let (mut after, waiting) = (None, &Mutex::new(BTreeSet::new()));
+        let Some(target_queue) = self.target.queue() else {
+            return Ok(());
+        };
+        let last_pass = self
+            .mirror
+            .map(|mirror| mirror.pass)
+            .filter(|pass| pass.is_last);
+
+        let waiting = &Mutex::new(BTreeSet::new());
         let copy = |due: DueEntry| async move {
-            if let Some(entry) = from
+            if let Some(entry) = source_queue
                 .entry(due.position.id)
                 .await
                 .map_err(CopyError::Source)?
             {
                 waiting.lock().insert(id_of_copy(&entry));
-                self.copy_entry(from, to, &entry).await?;
+                self.copy_entry(source_queue, target_queue, &entry).await?;
             }
             Ok(())
         };
+
+        let mut after = None;
         loop {
-            let page = from.due(after, UnixTime::from_micros(u64::MAX), PAGE_SIZE);
-            let page = page.await.map_err(CopyError::Source)?;
+            let page = source_queue
+                .due(after, UnixTime::from_micros(u64::MAX), PAGE_SIZE)
+                .await
+                .map_err(CopyError::Source)?;
             let Some(last) = page.last() else { break };
             after = Some(last.position);
             self.report.lock().queued += page.len() as u64;
@@ -44,9 +55,10 @@ impl Copier<'_> {
                 self.for_each(page, copy).await?;
             }
         }
+
         if let Some(pass) = last_pass {
             let waiting = std::mem::take(&mut *waiting.lock());
-            self.cancel_others(to, &waiting, pass.as_of)
+            self.cancel_others(target_queue, &waiting, pass.as_of)
                 .await
                 .map_err(CopyError::Target)?;
         }
@@ -55,58 +67,67 @@ impl Copier<'_> {
 
     async fn copy_entry(
         &self,
-        from: &dyn Queue,
-        to: &dyn Queue,
+        source_queue: &dyn Queue,
+        target_queue: &dyn Queue,
         entry: &QueueEntry,
     ) -> Result<(), CopyError> {
-        let (copy, target) = (id_of_copy(entry), &**self.target);
-        let there = to.entry(copy).await.map_err(CopyError::Target)?;
-        if there.is_none() {
-            let noted = ItemSet::MovedEntries
+        let copy = id_of_copy(entry);
+        let target = &**self.target;
+
+        let target_entry = target_queue.entry(copy).await.map_err(CopyError::Target)?;
+        if target_entry.is_none() {
+            ItemSet::MovedEntries
                 .put(target, &copy.to_string(), &copy.message.to_key())
-                .await;
-            noted.map_err(CopyError::Target)?;
-            let body = from.open_queued(entry.id.message);
-            let Some(written) = write_body(body, target, copy.message).await? else {
+                .await
+                .map_err(CopyError::Target)?;
+
+            let body = source_queue.open_queued(entry.id.message);
+            let Some(target_body) = write_body(body, target, copy.message).await? else {
                 self.add_fault(CopyFault::Queued(entry.id));
                 return Ok(());
             };
-            let stored = written
+            let _receipt = target_body
                 .writer
-                .commit(delivery_of(entry), self.options.timeout);
-            let _receipt = stored.await.map_err(CopyError::Target)?;
-        }
-        if there.map(|it| it.state).unwrap_or_default() != entry.state {
-            to.control(copy, entry.state, entry.due)
+                .commit(delivery_of(entry), self.options.timeout)
                 .await
                 .map_err(CopyError::Target)?;
         }
-        let wanted = checksum_of(from.open_queued(entry.id.message)).await;
-        let found = checksum_of(to.open_queued(copy.message)).await;
-        let found = found.map_err(CopyError::Target)?;
-        if wanted.map_err(CopyError::Source)? != found || found.is_none() {
+
+        let target_state = target_entry.map(|entry| entry.state).unwrap_or_default();
+        if target_state != entry.state {
+            target_queue
+                .control(copy, entry.state, entry.due)
+                .await
+                .map_err(CopyError::Target)?;
+        }
+
+        let source_checksum = checksum_of(source_queue.open_queued(entry.id.message)).await;
+        let target_checksum = checksum_of(target_queue.open_queued(copy.message))
+            .await
+            .map_err(CopyError::Target)?;
+        if source_checksum.map_err(CopyError::Source)? != target_checksum
+            || target_checksum.is_none()
+        {
             self.add_fault(CopyFault::Queued(entry.id));
         }
         Ok(())
     }
 
+    /// Cancels the entries that an earlier attempt has copied, and that are no longer `waiting`.
     async fn cancel_others(
         &self,
-        to: &dyn Queue,
+        target_queue: &dyn Queue,
         waiting: &BTreeSet<EntryId>,
         now: UnixTime,
     ) -> StoreResult<()> {
-        for key in ItemSet::MovedEntries
-            .all(&**self.target)
-            .await?
-            .into_values()
-        {
+        let moved_entries = ItemSet::MovedEntries.all(&**self.target).await?;
+        for key in moved_entries.into_values() {
             let copy = EntryId {
                 message: MessageId::from_key(key),
                 part: 0,
             };
             if !waiting.contains(&copy)
-                && let Err(error) = to
+                && let Err(error) = target_queue
                     .control(copy, EntryState::Cancelled(Notify::None), now)
                     .await
                 && error.kind() != ErrorKind::Missing
@@ -118,7 +139,8 @@ impl Copier<'_> {
     }
 }
 
-/// Another ID for each number of waiting recipients, which only falls.
+/// The ID of an entry in the target. It depends on the number of waiting recipients, which only
+/// falls, so an entry gets a new ID when some of its recipients are done.
 fn id_of_copy(entry: &QueueEntry) -> EntryId {
     let name = format!("{} {}", entry.id, entry.waiting().count());
     let message = MessageId::of_origin(entry.received_at, &[b"moved", name.as_bytes()]);
@@ -139,6 +161,7 @@ fn delivery_of(entry: &QueueEntry) -> Delivery {
         options: entry.options.clone(),
         parts: vec![part],
     };
+
     Delivery {
         reverse_path: entry.reverse_path.clone(),
         received_at: entry.received_at,

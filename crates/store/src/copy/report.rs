@@ -24,7 +24,7 @@ pub struct CopyReport {
     pub renamed: u64,
     /// Size of all messages in bytes, as their owners get them.
     pub octets: u64,
-    /// Messages that a pass has removed, also with their accounts, since the source has.
+    /// Messages that a pass has removed because the source no longer has them, or their account.
     pub removed: u64,
     /// Entries in the queue of the source. Only a last pass copies them.
     pub queued: u64,
@@ -51,7 +51,7 @@ pub enum CopyFault {
     NoAccount(Address),
     /// The message of a queue entry is damaged in the source, or differs in the target.
     Queued(EntryId),
-    /// Nodes of the target may not know the trash, which stays off.
+    /// The trash setting was not copied, since the target may have nodes that are too old for it.
     TrashDays,
     /// A message could not be copied correctly.
     Message {
@@ -102,7 +102,8 @@ impl fmt::Display for CopyFault {
                 )
             }
             Self::TrashDays => f.write_str(
-                "trash setting not copied; first run on the target: cassmail store migrate --finish",
+                "trash setting not copied; first run on the target: cassmail store migrate \
+                 --finish",
             ),
             Self::Queued(id) => write!(f, "queue entry {id}: its message is damaged"),
             Self::Message {
@@ -155,10 +156,10 @@ pub enum PassRefusal {
     /// The target of a plain copy has a mark.
     #[error("the target waits for the last pass of a move; finish that with --pass last")]
     Marked,
-    /// The mark is of another source.
+    /// The mark names another source.
     #[error("the first pass came from another store; name the store of that backup with --from")]
     OtherSource,
-    /// The source is older than that of an earlier pass.
+    /// An earlier pass has copied a newer state of the source.
     #[error("the target has a later state of this store already; take a new backup")]
     OlderSource,
 }

@@ -11,13 +11,19 @@ use crate::trash::{put_trash_days, trash_days};
 use crate::{Feature, ReadScope, Record, Records as _, item_changes};
 
 impl Copier<'_> {
-    /// A trash that is off leaves the format of the target as it is.
+    /// Copies the trash setting. If the trash is off on both sides, nothing is written, so the
+    /// target keeps its format.
     pub(super) async fn copy_trash_days(&self) -> Result<(), CopyError> {
-        let days = trash_days(&**self.source).await;
-        let days = days.map_err(CopyError::Source)?.unwrap_or_default();
-        let copied = async {
-            let there = trash_days(&**self.target).await?;
-            if there.unwrap_or_default() == days || (there.is_some() && self.mirror.is_none()) {
+        let days = trash_days(&**self.source)
+            .await
+            .map_err(CopyError::Source)?
+            .unwrap_or_default();
+
+        let copy = async {
+            let in_target = trash_days(&**self.target).await?;
+            if in_target.unwrap_or_default() == days
+                || (in_target.is_some() && self.mirror.is_none())
+            {
                 return Ok(());
             }
             if !self.target.all_nodes_know(Feature::Trash).await? {
@@ -26,24 +32,26 @@ impl Copier<'_> {
             }
             put_trash_days(&**self.target, days).await
         };
-        copied.await.map_err(CopyError::Target)
+        copy.await.map_err(CopyError::Target)
     }
 
     pub(super) async fn copy_administration(&self) -> Result<(), CopyError> {
-        let (administrators, removed) = self.listed_records::<Administrator>().await?;
-        for one in administrators.iter().chain(&removed) {
-            self.copy_used_recovery_codes(one).await?;
-            self.copy_note(LoginRecord::LastLogin(one.name.clone()))
+        let (administrators, obsolete) = self.listed_records::<Administrator>().await?;
+        for administrator in administrators.iter().chain(&obsolete) {
+            self.copy_used_recovery_codes(administrator).await?;
+            self.copy_login_record(LoginRecord::LastLogin(administrator.name.clone()))
                 .await?;
         }
-        self.remove_listed(removed).await?;
-        for one in administrators {
-            self.copy_listed(one, CopyFault::Administrator).await?;
+        self.remove_listed(obsolete).await?;
+        for administrator in administrators {
+            self.copy_listed(administrator, CopyFault::Administrator)
+                .await?;
         }
-        let (tokens, removed) = self.listed_records::<Token>().await?;
-        self.remove_listed(removed).await?;
+
+        let (tokens, obsolete) = self.listed_records::<Token>().await?;
+        self.remove_listed(obsolete).await?;
         for token in tokens {
-            self.copy_note(LoginRecord::LastUse(token.name().clone()))
+            self.copy_login_record(LoginRecord::LastUse(token.name().clone()))
                 .await?;
             self.copy_listed(token, CopyFault::Token).await?;
         }
@@ -51,81 +59,113 @@ impl Copier<'_> {
     }
 
     /// A used recovery code must not work again at the target.
-    async fn copy_used_recovery_codes(&self, one: &Administrator) -> Result<(), CopyError> {
-        let note = LoginRecord::UsedRecoveryCodes(one.name.clone());
+    async fn copy_used_recovery_codes(
+        &self,
+        administrator: &Administrator,
+    ) -> Result<(), CopyError> {
+        let record = LoginRecord::UsedRecoveryCodes(administrator.name.clone());
         if self.mirror.is_some() {
-            return self.copy_note(note).await;
+            return self.copy_login_record(record).await;
         }
-        let used = note.get(&**self.source).await;
-        let Some(used) = used.map_err(CopyError::Source)? else {
+
+        let Some(used_in_source) = record
+            .get(&**self.source)
+            .await
+            .map_err(CopyError::Source)?
+        else {
             return Ok(());
         };
+
         let copy = async {
-            let there = self.target.get_record::<Administrator>(&one.name).await?;
-            if there.is_some_and(|there| there.second_factor != one.second_factor) {
+            let in_target = self
+                .target
+                .get_record::<Administrator>(&administrator.name)
+                .await?;
+            if in_target
+                .is_some_and(|namesake| namesake.second_factor != administrator.second_factor)
+            {
                 return Ok(());
             }
-            let used_there = note.get(&**self.target).await?.unwrap_or(0);
-            note.put(&**self.target, used | used_there).await
+            let used_in_target = record.get(&**self.target).await?.unwrap_or(0);
+            record
+                .put(&**self.target, used_in_source | used_in_target)
+                .await
         };
         copy.await.map_err(CopyError::Target)
     }
 
-    async fn copy_note(&self, note: LoginRecord) -> Result<(), CopyError> {
-        let wanted = note.get(&**self.source).await.map_err(CopyError::Source)?;
-        let there = note.get(&**self.target).await.map_err(CopyError::Target)?;
-        if there == wanted || (there.is_some() && !self.may_replace().await?) {
+    async fn copy_login_record(&self, record: LoginRecord) -> Result<(), CopyError> {
+        let in_source = record
+            .get(&**self.source)
+            .await
+            .map_err(CopyError::Source)?;
+        let in_target = record
+            .get(&**self.target)
+            .await
+            .map_err(CopyError::Target)?;
+        if in_target == in_source || (in_target.is_some() && !self.may_replace().await?) {
             return Ok(());
         }
-        let written = match wanted {
-            Some(number) => note.put(&**self.target, number).await,
-            None => note.remove(&**self.target).await,
+
+        let result = match in_source {
+            Some(number) => record.put(&**self.target, number).await,
+            None => record.remove(&**self.target).await,
         };
-        written.map_err(CopyError::Target)
+        result.map_err(CopyError::Target)
     }
 
     pub(super) async fn copy_domains(&self) -> Result<(), CopyError> {
-        let (domains, removed) = self.listed_records::<DomainEntry>().await?;
-        for entry in &removed {
+        let (domains, obsolete) = self.listed_records::<DomainEntry>().await?;
+        for entry in &obsolete {
             self.clear_sets(entry.into()).await?;
         }
-        self.remove_listed(removed).await?;
+        self.remove_listed(obsolete).await?;
+
         for mut entry in domains {
             self.report.lock().domains += 1;
-            let in_source = SetOwner::from(&entry);
+            let source_owner = SetOwner::from(&entry);
             // A generation has a meaning only in its own store.
-            let there = self.target.get_record::<DomainEntry>(&entry.name).await;
-            entry.generation = there
+            entry.generation = self
+                .target
+                .get_record::<DomainEntry>(&entry.name)
+                .await
                 .map_err(CopyError::Target)?
-                .map_or(0, |it| it.generation);
-            self.copy_sets(&in_source, &SetOwner::from(&entry)).await?;
+                .map_or(0, |domain| domain.generation);
+            self.copy_sets(&source_owner, &SetOwner::from(&entry))
+                .await?;
             self.copy_listed(entry, CopyFault::Domain).await?;
         }
         Ok(())
     }
 
-    /// The records of the source, and those of the target that have to be removed.
+    /// Returns all records of the source, and the records of the target that have to be removed.
     async fn listed_records<R: Record>(&self) -> Result<(Vec<R>, Vec<R>), CopyError> {
-        let wanted: Vec<R> = self
+        let in_source: Vec<R> = self
             .source
             .list_records()
             .await
             .map_err(CopyError::Source)?;
-        let mut there: Vec<R> = self
+        let mut in_target: Vec<R> = self
             .target
             .list_records()
             .await
             .map_err(CopyError::Target)?;
-        let names: BTreeSet<_> = wanted.iter().map(|it| it.name().to_string()).collect();
+
+        let names: BTreeSet<_> = in_source
+            .iter()
+            .map(|record| record.name().to_string())
+            .collect();
         let may_remove = self.may_replace().await?;
-        there.retain(|it| may_remove && !names.contains(&it.name().to_string()));
-        Ok((wanted, there))
+        in_target.retain(|record| may_remove && !names.contains(&record.name().to_string()));
+        Ok((in_source, in_target))
     }
 
     async fn remove_listed<R: Record>(&self, records: Vec<R>) -> Result<(), CopyError> {
         for record in records {
-            let removed = self.target.remove_record::<R>(record.name());
-            removed.await.map_err(CopyError::Target)?;
+            self.target
+                .remove_record::<R>(record.name())
+                .await
+                .map_err(CopyError::Target)?;
         }
         Ok(())
     }
@@ -135,9 +175,14 @@ impl Copier<'_> {
         record: R,
         fault: impl FnOnce(R::Name) -> CopyFault,
     ) -> Result<(), CopyError> {
-        let there = self.target.get_record::<R>(record.name()).await;
-        match there.map_err(CopyError::Target)? {
-            Some(there) if there == record => {}
+        let in_target = self
+            .target
+            .get_record::<R>(record.name())
+            .await
+            .map_err(CopyError::Target)?;
+
+        match in_target {
+            Some(target_record) if target_record == record => {}
             Some(_) if !self.may_replace().await? => self.add_fault(fault(record.name().clone())),
             _ => self
                 .target
@@ -150,16 +195,18 @@ impl Copier<'_> {
 
     /// Copies what an account has besides its profile, its credentials and its mail.
     pub(super) async fn copy_settings_of(&self, id: AccountId) -> Result<(), CopyError> {
-        let wanted = further_senders(&**self.source, id)
+        let in_source = further_senders(&**self.source, id)
             .await
             .map_err(CopyError::Source)?;
-        let there = further_senders(&**self.target, id)
+        let in_target = further_senders(&**self.target, id)
             .await
             .map_err(CopyError::Target)?;
-        if there != wanted && (self.may_replace().await? || !wanted.is_empty()) {
-            let put = put_further_senders(&**self.target, id, &wanted).await;
-            put.map_err(CopyError::Target)?;
+        if in_target != in_source && (self.may_replace().await? || !in_source.is_empty()) {
+            put_further_senders(&**self.target, id, &in_source)
+                .await
+                .map_err(CopyError::Target)?;
         }
+
         let owner = SetOwner::Account(id);
         self.copy_sets(&owner, &owner).await
     }
@@ -174,17 +221,25 @@ impl Copier<'_> {
     }
 
     async fn copy_items(&self, from: ItemSet, set: ItemSet) -> Result<(), CopyError> {
-        let wanted = self.source.items(from, ReadScope::Local).await;
-        let wanted = wanted.map_err(CopyError::Source)?;
-        if wanted.is_empty() && self.mirror.is_none() {
+        let in_source = self
+            .source
+            .items(from, ReadScope::Local)
+            .await
+            .map_err(CopyError::Source)?;
+        if in_source.is_empty() && self.mirror.is_none() {
             return Ok(());
         }
-        let there = self.target.items(set.clone(), ReadScope::Local).await;
-        let there = there.map_err(CopyError::Target)?;
-        let mut changes = item_changes(&there, wanted);
+
+        let in_target = self
+            .target
+            .items(set.clone(), ReadScope::Local)
+            .await
+            .map_err(CopyError::Target)?;
+        let mut changes = item_changes(&in_target, in_source);
         if !changes.is_empty() && !self.may_replace().await? {
-            changes.retain(|key, _| !there.contains_key(key));
+            changes.retain(|key, _| !in_target.contains_key(key));
         }
+
         set.write(&**self.target, changes)
             .await
             .map_err(CopyError::Target)
