@@ -1,5 +1,4 @@
-//! The trash: its rows own their messages as those of mailboxes do, so the cleaner keeps the
-//! bodies.
+//! The trash. A trash row owns its message like a mailbox row, so the cleaner keeps the body.
 
 use cassmail_mail::{AccountId, MessageId, Removed};
 use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes, trash_pages};
@@ -35,18 +34,25 @@ impl Trash for Embedded {
         Box::pin(async move {
             // Other sessions run between the pages of a large trash.
             tokio::task::yield_now().await;
-            let entry = |key: &[u8], value: &[u8]| {
-                let (id, (times, row)) = trashed_id(key).zip(decode_trashed(value))?;
-                let (key, message) = (TrashKey { bucket: id, id }, row.entry(id));
+
+            let decode_entry = |key: &[u8], value: &[u8]| {
+                let id = trashed_id(key)?;
+                let (times, row) = decode_trashed(value)?;
                 Some(Some(TrashEntry {
-                    key,
-                    message,
+                    key: TrashKey { bucket: id, id },
+                    message: row.entry(id),
                     times,
                 }))
             };
             let after = before.map(|key| trash_key(account, key.id).1);
             let place = (Space::Trash, &account.to_key()[..]);
-            self.read_all("list the trash", place, after.as_deref(), entry, limit)
+            self.read_all(
+                "list the trash",
+                place,
+                after.as_deref(),
+                decode_entry,
+                limit,
+            )
         })
     }
 
@@ -58,26 +64,31 @@ impl Trash for Embedded {
         Box::pin(reading::open_trashed(&self.shared, account, key.id))
     }
 
-    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         Box::pin(async move {
-            let (mut pages, mut sum) = (trash_pages(self, account), Usage::default());
+            let mut pages = trash_pages(self, account);
+            let mut total = Usage::default();
             while let Some(mut page) = pages.try_next().await? {
-                page.retain(|entry| which.selects(entry.key.id, entry.times));
-                for portion in page.chunks(MAX_REMOVALS_PER_STEP) {
-                    let (octets, portion) = (size_of_val(portion), portion.to_vec());
-                    let purged = self.shared.change("purge the trash", octets, move |group| {
-                        let mut sum = sum;
-                        for entry in portion {
-                            if group.purge(account, entry.key.id)? {
-                                sum = sum.plus(Usage::of_one(entry.message.size));
+                page.retain(|entry| selection.selects(entry.key.id, entry.times));
+
+                for batch in page.chunks(MAX_REMOVALS_PER_STEP) {
+                    let octets = size_of_val(batch);
+                    let batch = batch.to_vec();
+                    total = self
+                        .shared
+                        .change("purge the trash", octets, move |group| {
+                            let mut total = total;
+                            for entry in batch {
+                                if group.purge(account, entry.key.id)? {
+                                    total = total.plus(Usage::of_one(entry.message.size));
+                                }
                             }
-                        }
-                        Ok(sum)
-                    });
-                    sum = purged.await?;
+                            Ok(total)
+                        })
+                        .await?;
                 }
             }
-            Ok(sum)
+            Ok(total)
         })
     }
 }

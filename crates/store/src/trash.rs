@@ -21,21 +21,21 @@ const DAYS: &str = "days";
 /// When a message was removed, and how long it is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TrashTimes {
-    /// When its owner removed it.
+    /// When the owner removed the message.
     pub removed_at: UnixTime,
-    /// It is not purged before, unless an administrator empties the trash.
+    /// The message is not purged before this time, unless an administrator empties the trash.
     pub kept_until: UnixTime,
 }
 
 impl TrashTimes {
-    /// The beginning of a stored entry. Of two entries, the one that is kept longer sorts last.
+    /// Encodes the prefix of a stored entry, so that the entry with the later expiry sorts last.
     pub fn encode(self) -> Vec<u8> {
         [self.kept_until, self.removed_at]
             .map(|time| time.as_micros().to_be_bytes())
             .concat()
     }
 
-    /// None if the input is too short.
+    /// Decodes the prefix of a stored entry; `None` if the input is too short.
     pub fn decode(decoder: &mut Decoder<'_>) -> Option<Self> {
         Some(Self {
             kept_until: UnixTime::from_micros(decoder.u64()?),
@@ -47,7 +47,7 @@ impl TrashTimes {
 /// The place of an entry in the trash of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrashKey {
-    /// The part of the mailbox that had the message; its own ID in a store without such parts.
+    /// The bucket that had the message; the message ID in a store without buckets.
     pub bucket: MessageId,
     /// The message.
     pub id: MessageId,
@@ -56,24 +56,25 @@ pub struct TrashKey {
 /// A message in the trash.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrashEntry {
-    /// Where it is.
+    /// The entry's place in the trash.
     pub key: TrashKey,
     /// The message as its mailbox listed it.
     pub message: MaildropEntry,
-    /// When it was removed, and how long it is kept.
+    /// When the message was removed, and how long it is kept.
     pub times: TrashTimes,
 }
 
 /// Which entries are deleted.
 #[derive(Clone, Copy)]
 pub enum Purge<'a> {
-    /// Those that have expired by this time, if the function confirms it: the clock may be wrong.
+    /// Entries that have expired by this time. The clock may be wrong, so the function has to
+    /// confirm each expiry.
     Expired(UnixTime, &'a (dyn Fn(TrashTimes) -> bool + Sync)),
-    /// Those that were removed before this time.
+    /// Entries whose messages were removed before this time.
     RemovedBefore(UnixTime),
-    /// That of one message.
+    /// The entry of one message.
     Message(MessageId),
-    /// All.
+    /// All entries.
     All,
 }
 
@@ -89,7 +90,7 @@ impl Purge<'_> {
     }
 }
 
-/// The trash of all accounts. That of an account goes with the account.
+/// The trash of all accounts. Removing an account also removes its trash.
 pub trait Trash: Send + Sync {
     /// Moves messages of one account into its trash.
     ///
@@ -133,7 +134,14 @@ pub trait Trash: Send + Sync {
     /// in a full store. *Retry*: harmless. *Crash*: some may be deleted. *Errors*: as a crash.
     /// Nothing expires unless all data centers answer, since one may know a later date. *Cancel*:
     /// as a crash.
-    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage>;
+    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage>;
+}
+
+/// The page that [`trash_pages`] reads next.
+enum NextPage {
+    First,
+    Before(TrashKey),
+    End,
 }
 
 /// The whole trash of an account, page by page.
@@ -141,46 +149,54 @@ pub fn trash_pages(
     store: &dyn Trash,
     account: AccountId,
 ) -> BoxStream<'_, StoreResult<Vec<TrashEntry>>> {
-    let read = move |next: Option<Option<TrashKey>>| async move {
-        let Some(before) = next else { return Ok(None) };
+    let read = move |next: NextPage| async move {
+        let before = match next {
+            NextPage::First => None,
+            NextPage::Before(key) => Some(key),
+            NextPage::End => return Ok(None),
+        };
+
         let page = store.list_trash(account, before, PAGE_SIZE).await?;
-        let next = page.get(PAGE_SIZE - 1).map(|last| Some(last.key));
+        let next = page
+            .get(PAGE_SIZE - 1)
+            .map_or(NextPage::End, |last| NextPage::Before(last.key));
         Ok(Some((page, next)))
     };
-    stream::try_unfold(Some(None), read).boxed()
+    stream::try_unfold(NextPage::First, read).boxed()
 }
 
 /// Number and size of the entries that a purge would delete.
 pub async fn trash_usage(
     store: &dyn Trash,
     account: AccountId,
-    which: Purge<'_>,
+    selection: Purge<'_>,
 ) -> StoreResult<Usage> {
-    let (mut pages, mut sum) = (trash_pages(store, account), Usage::default());
+    let mut pages = trash_pages(store, account);
+    let mut total = Usage::default();
     while let Some(page) = pages.try_next().await? {
-        for entry in page
-            .iter()
-            .filter(|entry| which.selects(entry.key.id, entry.times))
-        {
-            sum = sum.plus(Usage::of_one(entry.message.size));
+        for entry in page {
+            if selection.selects(entry.key.id, entry.times) {
+                total = total.plus(Usage::of_one(entry.message.size));
+            }
         }
     }
-    Ok(sum)
+    Ok(total)
 }
 
 /// For how many days removed messages are kept; none if the trash was never on, and so is empty.
 ///
-/// This is no setting of the configuration, where one forgotten node would destroy mail.
+/// The setting is in the store, not in the configuration file: there, a single node with an
+/// outdated file would destroy mail.
 pub async fn trash_days(store: &dyn ItemSets) -> StoreResult<Option<u16>> {
     let mut items = store.items(ItemSet::Trash, ReadScope::Local).await?;
-    let days = items
+    items
         .remove(DAYS)
-        .map(|days| days.try_into().map(u16::from_be_bytes));
-    days.transpose()
+        .map(|days| days.try_into().map(u16::from_be_bytes))
+        .transpose()
         .map_err(|_| StoreError::new(ErrorKind::Corrupt, ItemSet::Trash.read_verb()))
 }
 
-/// Sets the days. Durable with the answer, and harmless to repeat.
+/// Sets for how many days removed messages are kept. Durable on return, and harmless to repeat.
 pub async fn put_trash_days(store: &dyn ItemSets, days: u16) -> StoreResult<()> {
     let change = Items::from([(DAYS.to_owned(), days.to_be_bytes().to_vec())]);
     ItemSet::Trash.write(store, change).await

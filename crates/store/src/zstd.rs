@@ -11,7 +11,7 @@ use zstd::zstd_safe::{CCtx, DCtx, compress_bound};
 const LEVEL: i32 = 1;
 
 thread_local! {
-    // Kept, since each has tables that are larger than most messages.
+    // Reused, since each context has tables that are larger than most messages.
     static COMPRESSOR: RefCell<CCtx<'static>> = RefCell::new(CCtx::create());
     static DECOMPRESSOR: RefCell<DCtx<'static>> = RefCell::new(DCtx::create());
 }
@@ -19,15 +19,15 @@ thread_local! {
 /// Compresses a piece. The result may be larger than the piece; `None` if zstd has no memory.
 pub fn compress(plain: &[u8]) -> Option<Vec<u8>> {
     let mut packed = Vec::with_capacity(compress_bound(plain.len()));
-    let written = COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(&mut packed, plain, LEVEL));
-    written.is_ok().then_some(packed)
+    let result = COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(&mut packed, plain, LEVEL));
+    result.is_ok().then_some(packed)
 }
 
 /// Decompresses a piece of `length` bytes; `None` if it is damaged or has another length.
 pub fn decompress(packed: &[u8], length: usize) -> Option<Vec<u8>> {
     let mut plain = Vec::with_capacity(length);
-    let written = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(&mut plain, packed));
-    (written == Ok(length)).then_some(plain)
+    let result = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(&mut plain, packed));
+    (result == Ok(length)).then_some(plain)
 }
 
 #[cfg(test)]
@@ -43,10 +43,12 @@ mod tests {
         let noise = Random::new(1).bytes(45_000);
         let lines: Vec<_> = noise.chunks(57).map(|line| BASE64.encode(line)).collect();
         let plain = lines.join("\r\n").into_bytes();
+
         let packed = compress(&plain).unwrap();
+
         assert!(packed.len() < plain.len() * 4 / 5, "{}", packed.len());
-        for wrong in [0, plain.len() - 1, plain.len() + 1] {
-            assert_eq!(decompress(&packed, wrong), None);
+        for wrong_length in [0, plain.len() - 1, plain.len() + 1] {
+            assert_eq!(decompress(&packed, wrong_length), None);
         }
         assert_eq!(decompress(&packed, plain.len()), Some(plain));
     }

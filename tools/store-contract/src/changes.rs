@@ -15,7 +15,7 @@ use crate::samples::{address, hello};
 
 const NOW: UnixTime = UnixTime::from_micros(7);
 
-async fn stored(fixture: &Fixture, id: AccountId) -> (Profile, Credentials) {
+async fn stored_account(fixture: &Fixture, id: AccountId) -> (Profile, Credentials) {
     fixture.store().account(id).await.unwrap().unwrap()
 }
 
@@ -25,7 +25,7 @@ async fn change(fixture: &Fixture, id: AccountId, change: Change<Credentials>) -
         .change_credentials(id, change)
         .await
         .unwrap();
-    stored(fixture, id).await.1
+    stored_account(fixture, id).await.1
 }
 
 fn app_password(name: &str) -> AppPassword {
@@ -40,15 +40,17 @@ fn app_password(name: &str) -> AppPassword {
 
 /// Accounts::change_profile, Promise and Retry.
 pub async fn a_change_of_any_author_takes_effect_at_once_and_alone(fixture: Fixture) {
-    let (store, alice) = (fixture.store(), fixture.account("alice").await);
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
     fixture.deliver(alice, hello()).await;
-    let mut expected = stored(&fixture, alice).await;
+    let mut expected = stored_account(&fixture, alice).await;
     let authors = [
         Author::Server,
         Author::Administrator,
         Author::User,
         Author::Server,
     ];
+
     for (author, octets) in authors.into_iter().zip([Some(9), Some(0), None, Some(7)]) {
         expected.0.quota.octets = octets.map(Bound::from);
         let change = Profile::QUOTA_OCTETS
@@ -56,15 +58,17 @@ pub async fn a_change_of_any_author_takes_effect_at_once_and_alone(fixture: Fixt
             .by(author);
         for _ in 0..2 {
             store.change_profile(alice, change.clone()).await.unwrap();
-            assert_eq!(stored(&fixture, alice).await, expected);
+            assert_eq!(stored_account(&fixture, alice).await, expected);
         }
     }
+
     assert_eq!(fixture.ids(alice).await.len(), 1);
 }
 
 /// Accounts::change_profile, Promise.
 pub async fn changes_of_different_settings_at_the_same_time_all_stay(fixture: Fixture) {
-    let (alice, limit) = (fixture.account("alice").await, Some(Bound::from(7)));
+    let alice = fixture.account("alice").await;
+    let limit = Some(Bound::from(7));
     let deputy = |name| Deputy {
         address: address(name),
         until: None,
@@ -78,29 +82,32 @@ pub async fn changes_of_different_settings_at_the_same_time_all_stay(fixture: Fi
             .add([&deputy("b@example.org")])
             .by(Author::Server),
     ];
+
     together(changes.map(|change| {
         let store = fixture.store();
         async move { store.change_profile(alice, change).await.unwrap() }
     }))
     .await;
-    let (found, _) = stored(&fixture, alice).await;
-    assert_eq!(
-        (found.state, found.deputies.len()),
-        (AccountState::Disabled, 2)
-    );
-    assert_eq!([found.quota.octets, found.quota.messages], [limit; 2]);
+
+    let (profile, _) = stored_account(&fixture, alice).await;
+    assert_eq!(profile.state, AccountState::Disabled);
+    assert_eq!(profile.deputies.len(), 2);
+    assert_eq!([profile.quota.octets, profile.quota.messages], [limit; 2]);
 }
 
 /// Accounts::change_profile, Errors.
 pub async fn a_change_whose_condition_is_not_met_is_a_conflict(fixture: Fixture) {
-    let (store, alice) = (fixture.store(), fixture.account("alice").await);
-    let (seen, _) = stored(&fixture, alice).await;
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
+    let (seen, _) = stored_account(&fixture, alice).await;
+
     for change in [disabling(), Profile::AWAITS_IMPORT.set(true)] {
         store
             .change_profile(alice, change.only_if_unchanged(&seen))
             .await
             .unwrap();
     }
+
     let enabling = || Profile::STATE.set(AccountState::Enabled);
     for change in [
         enabling().only_if_unchanged(&seen),
@@ -112,19 +119,22 @@ pub async fn a_change_whose_condition_is_not_met_is_a_conflict(fixture: Fixture)
         );
     }
     assert_eq!(
-        stored(&fixture, alice).await.0.state,
+        stored_account(&fixture, alice).await.0.state,
         AccountState::Disabled
     );
 }
 
 /// Accounts::change_profile and the other changes, Errors.
 pub async fn changing_what_does_not_exist_is_missing(fixture: Fixture) {
-    let (store, alice) = (fixture.store(), fixture.account("alice").await);
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
     let name = || address("alice@example.org");
-    let of_account = store.change_alias(name(), Change::default()).await;
+
+    let account_as_alias = store.change_alias(name(), Change::default()).await;
     store.remove_account(name()).await.unwrap();
-    for changed in [
-        of_account,
+
+    for result in [
+        account_as_alias,
         store.change_alias(name(), Change::default()).await,
         store.change_profile(alice, disabling()).await,
         store.change_credentials(alice, rehashed("second")).await,
@@ -132,15 +142,18 @@ pub async fn changing_what_does_not_exist_is_missing(fixture: Fixture) {
             .change_record(&domain("no.example"), DomainEntry::IS_DISABLED.set(true))
             .await,
     ] {
-        assert_eq!(kind(changed), ErrorKind::Missing);
+        assert_eq!(kind(result), ErrorKind::Missing);
     }
     assert!(store.account(alice).await.unwrap().is_none());
 }
 
 /// Records::put_record and Accounts::put_alias.
 pub async fn a_record_that_is_put_again_has_none_of_its_changes(fixture: Fixture) {
-    let (store, entry) = (fixture.store(), DomainEntry::new(domain("x.example")));
-    let (ann, bob) = (address("ann@example.org"), address("bob@example.org"));
+    let store = fixture.store();
+    let entry = DomainEntry::new(domain("x.example"));
+    let ann = address("ann@example.org");
+    let bob = address("bob@example.org");
+
     for _ in 0..2 {
         store.put_record(&entry).await.unwrap();
         assert_eq!(
@@ -173,15 +186,18 @@ pub async fn a_record_that_is_put_again_has_none_of_its_changes(fixture: Fixture
 
 /// Members::replace, in a record that needs no row.
 pub async fn a_replaced_list_has_its_new_order(fixture: Fixture) {
-    let (store, alice) = (&*fixture.store(), fixture.account("alice").await);
+    let store = &*fixture.store();
+    let alice = fixture.account("alice").await;
+
     let mut seen = Vec::new();
     for names in ["cab", "bc", "", "ba"] {
         let new: Vec<_> = names
             .chars()
-            .map(|it| address(&format!("{it}@x.example")))
+            .map(|name| address(&format!("{name}@x.example")))
             .collect();
         let change = FurtherSenders::ADDRESSES.replace(&seen, &new);
         change_further_senders(store, alice, change).await.unwrap();
+
         seen = further_senders(store, alice).await.unwrap();
         assert_eq!(seen, new);
     }
@@ -198,6 +214,7 @@ pub async fn a_new_password_ends_sessions_and_keeps_known_app_passwords(fixture:
     {
         change(&fixture, alice, Change::add_app_password(app).by(author)).await;
     }
+
     let mut epochs = vec![0];
     for next in [
         Change::end_sessions(10),
@@ -205,19 +222,22 @@ pub async fn a_new_password_ends_sessions_and_keeps_known_app_passwords(fixture:
         Change::end_sessions(3000),
         Change::set_password(Credentials::of_hash("third"), 40_000, NOW),
     ] {
-        let found = change(&fixture, alice, next).await;
-        assert_eq!(found.app_passwords, apps);
-        assert!(!epochs.contains(&found.session_epoch));
-        epochs.push(found.session_epoch);
+        let current = change(&fixture, alice, next).await;
+        assert_eq!(current.app_passwords, apps);
+        assert!(!epochs.contains(&current.session_epoch));
+        epochs.push(current.session_epoch);
     }
+
     let old = change(
         &fixture,
         alice,
         Change::remove_app_password(apps[1].clone(), NOW),
     )
     .await;
-    assert_eq!((&*old.password_hash, &old.scram_sha_256), ("third", &None));
+    assert_eq!(old.password_hash, "third");
+    assert_eq!(old.scram_sha_256, None);
     assert_eq!(old.app_passwords, apps[..1]);
+
     let new = Credentials {
         password_hash: "better".to_owned(),
         ..old.clone()
@@ -233,21 +253,24 @@ pub async fn an_upgraded_hash_never_undoes_a_new_password(fixture: Fixture) {
     for turn in 0..6 {
         let alice = fixture.account(&format!("alice{turn}")).await;
         let mut changes = vec![rehashed("better"), rehashed("better")];
-        let new = Change::set_password(Credentials::of_hash("second"), 1, NOW);
-        changes.insert(
-            turn % 3,
-            new.by([Author::User, Author::Administrator][turn % 2]),
-        );
+        let author = [Author::User, Author::Administrator][turn % 2];
+        let new_password = Change::set_password(Credentials::of_hash("second"), 1, NOW);
+        changes.insert(turn % 3, new_password.by(author));
+
         together(changes.into_iter().map(|change| {
             let store = fixture.store();
             async move { store.change_credentials(alice, change).await }
         }))
         .await;
-        let late = fixture
+        let late_upgrade = fixture
             .store()
             .change_credentials(alice, rehashed("better"))
             .await;
-        assert_eq!(kind(late), ErrorKind::Conflict);
-        assert_eq!(stored(&fixture, alice).await.1.password_hash, "second");
+
+        assert_eq!(kind(late_upgrade), ErrorKind::Conflict);
+        assert_eq!(
+            stored_account(&fixture, alice).await.1.password_hash,
+            "second"
+        );
     }
 }

@@ -12,9 +12,17 @@ fn body(number: u64) -> Vec<u8> {
     cassmail_mail::Random::new(number).bytes(1500)
 }
 
-/// Returns how many moves were acknowledged, and whether the purge of the even ones was.
-fn move_and_purge(machine: &SimulatedMachine, ann: AccountId, ids: &[MessageId]) -> (u64, bool) {
-    let (store, mut moved) = (machine.store(), 0);
+/// What the store acknowledged before the power failed.
+struct Progress {
+    /// The number of messages that were moved into the trash.
+    moved: u64,
+    is_purged: bool,
+}
+
+/// Moves all messages into the trash, then purges those with even numbers.
+fn move_and_purge(machine: &SimulatedMachine, ann: AccountId, ids: &[MessageId]) -> Progress {
+    let store = machine.store();
+    let mut moved = 0;
     for (number, &id) in (0..).zip(ids) {
         let at = UnixTime::from_secs(number % 2);
         let times = TrashTimes {
@@ -22,16 +30,20 @@ fn move_and_purge(machine: &SimulatedMachine, ann: AccountId, ids: &[MessageId])
             kept_until: at,
         };
         if drive(store, store.trash(ann, vec![id], times, STORE_TIMEOUT)).is_err() {
-            return (moved, false);
+            return Progress {
+                moved,
+                is_purged: false,
+            };
         }
         moved += 1;
     }
+
     let even = Purge::RemovedBefore(UnixTime::from_secs(1));
     let is_purged = drive(store, store.purge(ann, even)).is_ok();
     for _ in 0..20 {
         store.maintain();
     }
-    (moved, is_purged)
+    Progress { moved, is_purged }
 }
 
 #[test]
@@ -43,24 +55,26 @@ fn until_its_purge_a_message_is_listed_or_in_the_trash() {
         let ids: Vec<_> = (0..MESSAGES)
             .map(|n| machine.deliver(&[ann], &body(n)).unwrap())
             .collect();
+
         let stop = machine.world.operations() + at;
         machine.world.set_fault(Some(DiskFault::Stop(stop)));
-        let (moved, is_purged) = move_and_purge(&machine, ann, &ids);
+        let Progress { moved, is_purged } = move_and_purge(&machine, ann, &ids);
         let is_last = machine.world.operations() < stop;
+
         machine.crash();
         machine.world.set_fault(None);
         machine.open().unwrap();
         machine.maintain();
         machine.assert_sound();
 
-        let (store, listed) = (machine.store(), machine.ids(ann));
+        let store = machine.store();
+        let listed = machine.ids(ann);
         let trashed = drive(store, store.list_trash(ann, None, 100)).unwrap();
         for (number, id) in (0..).zip(&ids) {
             let is_selected = number % 2 == 0 && moved == MESSAGES;
-            let is_right = match (
-                listed.contains(id),
-                trashed.iter().any(|it| it.key.id == *id),
-            ) {
+            let is_listed = listed.contains(id);
+            let is_trashed = trashed.iter().any(|entry| entry.key.id == *id);
+            let is_right = match (is_listed, is_trashed) {
                 (true, true) => false,
                 (true, false) => number >= moved,
                 (false, true) => !(is_selected && is_purged),
@@ -68,10 +82,12 @@ fn until_its_purge_a_message_is_listed_or_in_the_trash() {
             };
             assert!(is_right, "message {number} after a stop at {at}");
         }
+
         machine.remove_account("ann").unwrap();
         machine.maintain();
         machine.assert_sound();
         assert_eq!(store.newest_message().unwrap(), None, "a body is left");
+
         if is_last {
             return assert!(is_purged);
         }

@@ -40,13 +40,17 @@ impl Trash for MemoryStore {
         limit: usize,
     ) -> StoreFuture<'_, Vec<TrashEntry>> {
         self.verb("list the trash", move |data| {
-            let own = data
+            let entries = data
                 .trash
                 .iter()
-                .filter(|((owner, _), _)| *owner == account);
-            let own = own.rev().map(|(_, (entry, _))| entry);
-            let older = own.filter(|entry| before.is_none_or(|key| entry.key < key));
-            Ok(older.take(limit).cloned().collect())
+                .filter(|((owner, _), _)| *owner == account)
+                .rev()
+                .map(|(_, (entry, _))| entry)
+                .filter(|entry| before.is_none_or(|key| entry.key < key))
+                .take(limit)
+                .cloned()
+                .collect();
+            Ok(entries)
         })
     }
 
@@ -56,21 +60,27 @@ impl Trash for MemoryStore {
         key: TrashKey,
     ) -> StoreFuture<'_, Box<dyn BodyReader>> {
         self.verb("open the message", move |data| {
-            let found = data.trash.get(&(account, key.id));
-            let (_, recipient) = found.ok_or(ErrorKind::Missing)?;
+            let (_, recipient) = data
+                .trash
+                .get(&(account, key.id))
+                .ok_or(ErrorKind::Missing)?;
             let body = DeliveredBody::new(data.stored_body(key.id)?, recipient.as_ref());
             Ok(Box::new(body) as Box<dyn BodyReader>)
         })
     }
 
-    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         self.verb("purge the trash", move |data| {
-            let purged = data.trash.extract_if(.., |(owner, _), (entry, _)| {
-                *owner == account && which.selects(entry.key.id, entry.times)
-            });
-            let purged: Vec<_> = purged.map(|(_, (entry, _))| entry.message).collect();
+            let messages: Vec<_> = data
+                .trash
+                .extract_if(.., |(owner, _), (entry, _)| {
+                    *owner == account && selection.selects(entry.key.id, entry.times)
+                })
+                .map(|(_, (entry, _))| entry.message)
+                .collect();
+
             data.drop_unowned_bodies();
-            Ok(Usage::of(&purged))
+            Ok(Usage::of(&messages))
         })
     }
 }

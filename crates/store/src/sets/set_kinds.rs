@@ -13,7 +13,7 @@ use crate::sets::{
     forwarding_keys, imports, sending_stops, signing_keys, sts_policies, tls_sessions,
 };
 
-/// Whom a set belongs to. It is removed with its owner.
+/// The owner of a set. A set is removed with its owner.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum SetOwner {
     /// The whole server.
@@ -27,10 +27,11 @@ pub enum SetOwner {
 /// A domain, from when it is added until it is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct DomainGeneration {
-    /// Its name, in the canonical form.
+    /// The domain's name, in the canonical form.
     pub name: Domain,
     /// In a cluster a random number, so that a new domain does not get the rules that the other
-    /// side of a cut has stored for a removed one. Zero elsewhere, and from older versions.
+    /// side of a cut has stored for its removed namesake. Zero in other stores, and for domains
+    /// that older versions have added.
     pub number: u64,
 }
 
@@ -55,14 +56,14 @@ impl From<&DomainEntry> for SetOwner {
 /// How stores treat all sets of one kind.
 #[derive(Debug, Clone, Copy)]
 pub struct SetKind {
-    /// Whether `copy` adds its items to the target.
+    /// Whether `copy` adds the set's items to the target.
     pub is_copied: bool,
     /// Whether a change must win over the stored item even if the clock is slow. That costs a read,
     /// so it is off for large sets, and where only one node writes an item.
     pub is_rewritten: bool,
     /// Whether both administrators and users change its items.
     pub is_changed_by_users: bool,
-    /// Items that are read at once: few if they are large, or if many removed ones may lie between.
+    /// Items per page of a read: few if items are large, or if the set may have many tombstones.
     pub page_size: i32,
     /// The form in which programs up to schema 11 keep the set, if they know it.
     pub(crate) packed: Option<PackedForm>,
@@ -77,7 +78,7 @@ pub(crate) struct PackedForm {
     pub(crate) unpack: fn(&[u8]) -> Option<Items>,
 }
 
-/// What a declaration leaves out. With these values nothing is lost.
+/// The values of the fields that a declaration omits, chosen so that no data is lost.
 const DEFAULTS: SetKind = SetKind {
     is_copied: true,
     is_rewritten: true,
@@ -131,7 +132,7 @@ macro_rules! item_sets {
         }
 
         impl SetOwner {
-            /// All sets that it can have.
+            /// All sets that this owner can have.
             pub fn sets(&self) -> Vec<ItemSet> {
                 let mut sets = Vec::new();
                 $(sets.extend(keys_of(self).map(|($($key,)?)| ItemSet::$set $(($key))?));)+
@@ -181,9 +182,9 @@ item_sets! {
     NodeReports = "node-reports", "the reports of nodes" { is_copied: false }
     /// An item for each source, account and administrator that all nodes have to unblock.
     Unblocks = "unblocks", "the unblocked logins" { is_copied: false, is_rewritten: false }
-    /// When a node has last run, and the last time in which none has for too long.
+    /// When a node was last running, and the last long period in which all nodes were down.
     Downtime = "downtime", "the last downtime" { is_copied: false }
-    /// An item for each queue entry that the last pass of a move has brought, or was about to.
+    /// An item for each queue entry that the last pass of a move has copied, or begun to copy.
     MovedEntries = "moved-entries", "the copied queue entries"
         { is_copied: false, is_rewritten: false, page_size: LARGE_PAGE_SIZE }
     /// An item for each job, with its last run.

@@ -1,10 +1,10 @@
 //! The features that have to wait for the end of a rolling upgrade.
 
-/// Something that nodes of an older version would ignore, drop or undo. The value of each is the
-/// first schema on Cassandra whose programs know it.
+/// Something that nodes of an older version would ignore, drop or undo. Each discriminant is the
+/// Cassandra schema version that introduced the feature.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
-    /// Sets as rows of items, heartbeats in three partitions; logins that are off, forwards of
+    /// Sets as rows of items, heartbeats in three partitions; disabled logins, forwards of
     /// accounts, restricted aliases, disabled domains and sending limits.
     ItemRows = 12,
     /// A copy of each account next to its mailbox, and a version of the domains.
@@ -21,12 +21,12 @@ pub enum Feature {
     Zstd = 18,
     /// The trash, whose bodies an older scrub would delete.
     Trash = 19,
-    /// Passwords in LDAP. An older node would accept app passwords without asking there.
+    /// Passwords in LDAP. An older node would accept app passwords without asking the LDAP server.
     LdapPasswords = 20,
 }
 
 impl Feature {
-    /// The first schema whose programs know the feature.
+    /// The schema version that introduced the feature.
     pub fn schema(self) -> usize {
         self as usize
     }

@@ -1,6 +1,6 @@
 //! Sets of items that several processes change, such as the signing keys of a domain.
 //!
-//! Each item is written by itself, so that a change of one never undoes that of another. Callers
+//! Each item is written separately, so changes of different items never undo each other. Callers
 //! use the typed functions of each set, such as [`signing_keys`](crate::sets::signing_keys()).
 //!
 //! Most sets also have a *packed* form: one small record with all their items. A back-end with a
@@ -52,8 +52,8 @@ pub trait ItemSets: Send + Sync {
     /// crash.
     fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()>;
 
-    /// [`ItemSets::put_items`] for an author who may be no administrator. Only a store that several
-    /// nodes share has changes that do not know of each other, so others need not implement it.
+    /// [`ItemSets::put_items`] with an author, who decides conflicts. Only a store that several
+    /// nodes share has concurrent changes, so other stores need not implement it.
     fn put_items_by(&self, _author: Author, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         self.put_items(set, changes)
     }
@@ -71,8 +71,12 @@ impl ItemSet {
                 .map(|name| SetOwner::from(&DomainEntry::new(name))),
             Some(SetOwner::Server),
         ];
-        let mut sets = owners.iter().flatten().flat_map(SetOwner::sets);
-        sets.find(|set| set.name() == name)
+
+        owners
+            .iter()
+            .flatten()
+            .flat_map(SetOwner::sets)
+            .find(|set| set.name() == name)
     }
 
     /// Whether stores keep the set in its packed form, as programs up to schema 11 expect. A set
@@ -91,8 +95,10 @@ impl ItemSet {
         if items.is_empty() {
             return Ok(Vec::new());
         }
-        let packed = self.kind().packed.and_then(|form| (form.pack)(items));
-        packed.ok_or_else(|| self.corrupt())
+        self.kind()
+            .packed
+            .and_then(|form| (form.pack)(items))
+            .ok_or_else(|| self.corrupt())
     }
 
     /// The items in a packed form.
@@ -100,16 +106,18 @@ impl ItemSet {
         if record.is_empty() {
             return Ok(Items::new());
         }
-        let items = self.kind().packed.and_then(|form| (form.unpack)(record));
-        items.ok_or_else(|| self.corrupt())
+        self.kind()
+            .packed
+            .and_then(|form| (form.unpack)(record))
+            .ok_or_else(|| self.corrupt())
     }
 
-    /// The name of the operation in errors of reading.
+    /// The name of the operation in read errors.
     pub fn read_verb(&self) -> &'static str {
         self.kind().read_verb
     }
 
-    /// The name of the operation in errors of changing.
+    /// The name of the operation in write errors.
     pub fn change_verb(&self) -> &'static str {
         self.kind().change_verb
     }
@@ -156,7 +164,9 @@ impl ItemSet {
         &self,
         store: &(impl ItemSets + ?Sized),
     ) -> StoreResult<BTreeMap<String, T>> {
-        Ok(decoded(store.items(self.clone(), ReadScope::Local).await?))
+        Ok(decode_values(
+            store.items(self.clone(), ReadScope::Local).await?,
+        ))
     }
 
     /// The items with these keys.
@@ -165,7 +175,7 @@ impl ItemSet {
         store: &(impl ItemSets + ?Sized),
         keys: BTreeSet<String>,
     ) -> StoreResult<BTreeMap<String, T>> {
-        Ok(decoded(store.find_items(self.clone(), keys).await?))
+        Ok(decode_values(store.find_items(self.clone(), keys).await?))
     }
 
     /// The item with this key.
@@ -200,7 +210,7 @@ impl ItemSet {
     }
 }
 
-fn decoded<T: DeserializeOwned>(items: Items) -> BTreeMap<String, T> {
+fn decode_values<T: DeserializeOwned>(items: Items) -> BTreeMap<String, T> {
     let decode = |(key, value): (_, Vec<u8>)| Some((key, serde_json::from_slice(&value).ok()?));
     items.into_iter().filter_map(decode).collect()
 }
@@ -248,9 +258,11 @@ mod tests {
     fn changes_name_only_the_items_that_differ() {
         let mut before = items(&[("same", "1"), ("changed", "1"), ("removed", "1")]);
         let after = items(&[("same", "1"), ("changed", "2"), ("added", "2")]);
+
         let changes = item_changes(&before, after.clone());
         let expected = [("changed", "2"), ("added", "2"), ("removed", "")];
         assert_eq!(changes, items(&expected));
+
         apply_item_changes(&mut before, changes);
         assert_eq!(before, after);
     }
@@ -260,6 +272,7 @@ mod tests {
     fn each_set_is_found_by_its_name_and_refuses_a_damaged_record() {
         let account = AccountId::from_key([0xa7; 16]);
         let domain = "x.example".parse().unwrap();
+
         for (set, name) in [
             (ItemSet::SendingStops, "sending-stops"),
             (ItemSet::StsPolicies, "mta-sts-policies"),
@@ -296,6 +309,7 @@ mod tests {
             assert_eq!(set.unpack(b"x").unwrap_err().kind(), ErrorKind::Corrupt);
             assert_eq!(ItemSet::named(name), Some(set));
         }
+
         assert_eq!(ItemSet::named(&format!("importing/{account}")), None);
     }
 }

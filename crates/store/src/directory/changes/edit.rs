@@ -1,7 +1,7 @@
 //! The new value of one setting, as an edit of the JSON of its record.
 //!
-//! An edit describes itself, so back-ends need no list of settings, and apply those of later
-//! versions. The store on Cassandra keeps edits in this form.
+//! An edit describes itself, so back-ends need no list of settings, and can apply the edits of
+//! later versions. The store on Cassandra keeps edits in this form.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -12,11 +12,11 @@ use crate::ErrorKind;
 use crate::directory::record::encode;
 
 /// The new value of a setting, or of one member of a set. A path has the names of nested fields,
-/// with dots between them. The value null removes.
+/// with dots between them. A null value removes the field or member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Edit {
-    /// Sets fields that are valid only together; mostly there is one.
+    /// Sets fields that are valid only together; usually a single field.
     Fields {
         /// The name of the setting.
         name: String,
@@ -45,7 +45,7 @@ impl Edit {
         }
     }
 
-    /// Equal for all edits of one setting or member, of which only one can stay.
+    /// Identifies the setting or member. Of all edits with one key, only one is kept.
     pub fn key(&self) -> String {
         match self {
             Self::Fields { name, .. } => name.clone(),
@@ -61,26 +61,27 @@ impl Edit {
         }
     }
 
-    /// Whether it removes a member.
+    /// Whether this edit removes a member.
     pub fn is_removal(&self) -> bool {
         matches!(self, Self::Member { value, .. } if value.is_null())
     }
 
     /// Whether two rows agree in all fields and lists that these edits name.
-    pub(super) fn have_same_basis(edits: &[Self], one: &[u8], other: &[u8]) -> bool {
-        let [one, other]: [Value; 2] =
-            [one, other].map(|row| serde_json::from_slice(row).unwrap_or_default());
+    pub(super) fn have_same_basis(edits: &[Self], left: &[u8], right: &[u8]) -> bool {
+        let left: Value = serde_json::from_slice(left).unwrap_or_default();
+        let right: Value = serde_json::from_slice(right).unwrap_or_default();
+
         let paths = edits.iter().flat_map(|edit| match edit {
             Self::Fields { values, .. } => values.keys().collect(),
             Self::Member { list, .. } => vec![list],
         });
         paths.collect::<BTreeSet<_>>().into_iter().all(|path| {
             let pointer = format!("/{}", path.replace('.', "/"));
-            one.pointer(&pointer) == other.pointer(&pointer)
+            left.pointer(&pointer) == right.pointer(&pointer)
         })
     }
 
-    /// A row with these edits. Fields that they do not name stay, also unknown ones.
+    /// Applies edits to a row. All other fields stay, even those that this version does not know.
     ///
     /// # Errors
     /// `Corrupt` if the row has another structure than the edits expect.
@@ -89,11 +90,12 @@ impl Edit {
             [] => Map::new(),
             row => serde_json::from_slice(row).map_err(|_| ErrorKind::Corrupt)?,
         };
-        let are_of_one_list = |one: &Self, next: &Self| {
-            matches!((one, next), (Self::Member { list, .. }, Self::Member { list: other, .. })
+
+        let have_same_list = |edit: &Self, next: &Self| {
+            matches!((edit, next), (Self::Member { list, .. }, Self::Member { list: other, .. })
                 if list == other)
         };
-        for run in edits.chunk_by(are_of_one_list) {
+        for run in edits.chunk_by(have_same_list) {
             match &run[0] {
                 Self::Fields { values, .. } => set_fields(&mut record, values)?,
                 Self::Member { list, id_field, .. } => {
@@ -105,6 +107,7 @@ impl Edit {
                 }
             }
         }
+
         Ok(encode(&record))
     }
 }
@@ -118,11 +121,14 @@ fn parent_of<'a>(
 ) -> Result<(&'a mut Object, &'a str), ErrorKind> {
     /// Far more levels than any record has; a damaged path must not overflow the stack.
     const MAX_DEPTH: usize = 16;
+
     let mut names = path.splitn(MAX_DEPTH, '.');
-    let (mut parent, mut last) = (object, names.next().unwrap_or_default());
+    let mut parent = object;
+    let mut last = names.next().unwrap_or_default();
     for name in names {
         let inner = parent.entry(last).or_insert(Value::Object(Map::new()));
-        (parent, last) = (inner.as_object_mut().ok_or(ErrorKind::Corrupt)?, name);
+        parent = inner.as_object_mut().ok_or(ErrorKind::Corrupt)?;
+        last = name;
     }
     Ok((parent, last))
 }
@@ -144,7 +150,7 @@ pub(super) fn id_of(member: &Value, id_field: &str) -> String {
     id.as_str().unwrap_or_default().to_owned()
 }
 
-/// A member that is there keeps its place; a new one comes last.
+/// Applies edits to a list. An existing member keeps its position; a new member is appended.
 fn with_members(before: Vec<Value>, id_field: &str, edits: &[Edit]) -> Vec<Value> {
     let before = before
         .into_iter()
@@ -153,15 +159,21 @@ fn with_members(before: Vec<Value>, id_field: &str, edits: &[Edit]) -> Vec<Value
         Edit::Member { id, value, .. } => Some((id.clone(), value.clone())),
         Edit::Fields { .. } => None,
     });
-    let (mut members, mut places) = (Vec::<Value>::new(), HashMap::<_, usize>::new());
+
+    let mut members: Vec<Value> = Vec::new();
+    let mut positions: HashMap<String, usize> = HashMap::new();
     for (id, value) in before.chain(edited) {
-        if let Some(&place) = places.get(&id).filter(|&&place| !members[place].is_null()) {
-            members[place] = value;
+        if let Some(&position) = positions
+            .get(&id)
+            .filter(|&&position| !members[position].is_null())
+        {
+            members[position] = value;
         } else {
-            places.insert(id, members.len());
+            positions.insert(id, members.len());
             members.push(value);
         }
     }
+
     members.retain(|member| !member.is_null());
     members
 }
@@ -177,11 +189,12 @@ mod tests {
         serde_json::from_slice(&Edit::apply_all(&encode(record), &edits).unwrap()).unwrap()
     }
 
-    /// Clusters have edits in this form.
+    /// Also pins the JSON form of edits, which clusters have stored.
     #[test]
     fn fields_are_set_and_removed_and_unknown_ones_stay() {
         let record = json!({ "a": 1, "later": 2, "quota": { "octets": 3, "later": 4 } });
         let values = json!({ "a": null, "quota.octets": 5, "new.inner": true });
+
         assert_eq!(
             applied(
                 &record,
@@ -199,6 +212,7 @@ mod tests {
         };
         let edits = [("a", None), ("a", Some("a")), ("b", Some("b")), ("c", None)];
         let edits = json!(edits.map(|(id, value)| edit(id, value)));
+
         for (before, after) in [
             (
                 json!({ "l": ["a", "b", "c", "d", "c"] }),

@@ -1,8 +1,8 @@
-//! Changes of records: what stores take in place of a record that was read, edited and put back.
+//! Changes of records, which stores take instead of a read-modify-write of the whole record.
 //!
 //! A change names only the settings that somebody has asked for, so it cannot undo a change of
-//! another one. A store with a single writer uses [`RowChange::apply`]. One that several nodes
-//! share keeps each [`Edit`] by itself; `docs/manual/durability.md` says which of them stay.
+//! another setting. A store with a single writer uses [`RowChange::apply`]. A shared store keeps
+//! each [`Edit`] separately; `docs/manual/durability.md` says which edit wins a conflict.
 //!
 //! `settings.rs` declares all settings, and `passwords.rs` has the changes of credentials.
 
@@ -17,8 +17,8 @@ pub use self::edit::Edit;
 pub use self::settings::{MailboxSettings, Members, Setting, StoredValue};
 use crate::ErrorKind;
 
-/// Who makes a change. Of two changes of one setting that do not know of each other, that of the
-/// author who stands first here stays.
+/// Who makes a change. If two authors change one setting concurrently, the author who is listed
+/// first here wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Author {
     /// An administrator.
@@ -46,8 +46,8 @@ type Step = Arc<dyn Fn(&[u8], Author) -> Result<Vec<Edit>, ErrorKind> + Send + S
 pub struct RowChange {
     author: Author,
     steps: Vec<Step>,
-    /// Decodes and encodes a row.
-    rewrite: fn(&[u8]) -> Result<Vec<u8>, ErrorKind>,
+    /// Validates and normalizes a row, by decoding and encoding it.
+    normalize: fn(&[u8]) -> Result<Vec<u8>, ErrorKind>,
 }
 
 /// A change of some settings of a record `R`, which is made whole or not at all. A setting that
@@ -57,12 +57,12 @@ pub struct RowChange {
 pub struct Change<R>(RowChange, PhantomData<fn(R)>);
 
 impl<R: Changeable> Default for Change<R> {
-    /// A change of nothing, by an administrator.
+    /// An empty change, by an administrator.
     fn default() -> Self {
         let change = RowChange {
             author: Author::Administrator,
             steps: Vec::new(),
-            rewrite: |row| Ok(R::from_row(row)?.to_row()),
+            normalize: |row| Ok(R::from_row(row)?.to_row()),
         };
         Self(change, PhantomData)
     }
@@ -81,7 +81,7 @@ impl<R: Changeable> Change<R> {
         change
     }
 
-    /// This change and then another one, both by the author of this one.
+    /// Appends another change. The result has the author of `self`.
     pub fn and(mut self, other: Self) -> Self {
         self.0.steps.extend(other.0.steps);
         self
@@ -104,10 +104,12 @@ impl<R: Changeable> Change<R> {
     /// Makes the store refuse the change with `Conflict` if a setting that it names has another
     /// value than in `seen`.
     pub fn only_if_unchanged(self, seen: &R) -> Self {
-        let (change, seen) = (self.0.clone(), seen.to_row());
+        let change = self.0.clone();
+        let seen = seen.to_row();
         self.and(Self::derived(move |row, _| {
-            let is_same =
-                Edit::have_same_basis(&change.edits(row)?, &seen, &(change.rewrite)(row)?);
+            let edits = change.edits(row)?;
+            let current = (change.normalize)(row)?;
+            let is_same = Edit::have_same_basis(&edits, &seen, &current);
             is_same.then(Vec::new).ok_or(ErrorKind::Conflict)
         }))
     }
@@ -136,12 +138,12 @@ impl RowChange {
         self.author
     }
 
-    /// What the change does to the record in this row, in order. A missing row is an empty one.
+    /// The edits that this change makes to a row, in order. Pass a missing row as an empty slice.
     ///
     /// # Errors
     /// `Missing`, `Corrupt`, and `Conflict` if a condition is not met.
     pub fn edits(&self, row: &[u8]) -> Result<Vec<Edit>, ErrorKind> {
-        (self.rewrite)(row)?;
+        (self.normalize)(row)?;
         let steps = self.steps.iter().map(|step| step(row, self.author));
         Ok(steps.collect::<Result<Vec<_>, _>>()?.concat())
     }
@@ -151,6 +153,8 @@ impl RowChange {
     /// # Errors
     /// Those of [`RowChange::edits`].
     pub fn apply(&self, row: &[u8]) -> Result<Vec<u8>, ErrorKind> {
-        (self.rewrite)(&Edit::apply_all(row, &self.edits(row)?)?)
+        let edits = self.edits(row)?;
+        let new_row = Edit::apply_all(row, &edits)?;
+        (self.normalize)(&new_row)
     }
 }

@@ -1,10 +1,11 @@
 //! Changes credentials so that a withdrawn password gains nothing on the other side of a cut.
 //!
-//! Each password has an epoch. An app password that a user creates names it, and a new password
-//! lists those that it keeps. So one that it has not seen is void when the two edits meet.
+//! Each password has an epoch. An app password that a user creates records the current epoch, and a
+//! new password lists the app passwords that it keeps. So an app password that was created
+//! concurrently with the old password is void once the two edits are merged.
 //!
 //! Ending all sessions is a setting of its own, since it must not bring back a password. Sessions
-//! compare the sum of both values, which any of the two edits changes.
+//! compare the sum of `session_epoch` and `sessions_ended`, so either edit ends them.
 
 use cassmail_mail::UnixTime;
 use serde::Deserialize;
@@ -15,8 +16,8 @@ use crate::ErrorKind;
 use crate::directory::record::decode;
 use crate::directory::{AppPassword, Credentials, RecordError};
 
-/// The fields that decide about edits that have met. A record that is written whole needs none of
-/// them but the epoch: [`Credentials`] has the result.
+/// The stored fields that resolve concurrent edits. A record that is written whole needs only the
+/// epoch, since [`Credentials`] holds the resolved state.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Epochs {
@@ -31,7 +32,8 @@ struct Epochs {
 #[derive(Deserialize)]
 struct AppEpoch {
     sha_256: String,
-    /// The epoch of the password with which its user had logged in; none for an administrator.
+    /// The password's epoch when the user created this app password; `None` if an administrator
+    /// created it.
     epoch: Option<u64>,
 }
 
@@ -51,11 +53,12 @@ pub(crate) fn decode_credentials(row: &[u8]) -> Result<Credentials, RecordError>
     let mut credentials: Credentials = decode("credentials", row)?;
     let epochs: Epochs = decode("credentials", row)?;
     credentials.session_epoch = epochs.session_epoch.wrapping_add(epochs.sessions_ended);
-    for void in epochs
+
+    let void_apps = epochs
         .app_passwords
         .iter()
-        .filter(|app| epochs.is_void(app))
-    {
+        .filter(|app| epochs.is_void(app));
+    for void in void_apps {
         credentials
             .app_passwords
             .retain(|app| app.sha_256 != void.sha_256);
@@ -68,34 +71,38 @@ impl Change<Credentials> {
     /// number.
     pub fn set_password(new: Credentials, epoch: u64, now: UnixTime) -> Self {
         Self::derived(move |row, _| {
-            let (old, epochs) = (Credentials::from_row(row)?, Epochs::of(row)?);
-            let of_users = epochs
+            let old = Credentials::from_row(row)?;
+            let epochs = Epochs::of(row)?;
+
+            let (void, kept): (Vec<_>, Vec<_>) = epochs
                 .app_passwords
                 .iter()
-                .filter(|app| app.epoch.is_some());
-            let (void, kept): (Vec<_>, Vec<_>) = of_users.partition(|app| epochs.is_void(app));
+                .filter(|app| app.epoch.is_some())
+                .partition(|app| epochs.is_void(app));
             let kept: Vec<_> = kept.iter().map(|app| app.sha_256.clone()).collect();
-            let mut edits = vec![password(&new, epoch, &kept)];
+
+            let mut edits = vec![password_edit(&new, epoch, &kept)];
             edits.extend(
                 void.iter()
-                    .map(|app| app_password(&app.sha_256, Value::Null)),
+                    .map(|app| app_password_edit(&app.sha_256, Value::Null)),
             );
-            edits.extend(former(old.scram_sha_256.clone(), old, now));
+            edits.extend(former_password_edit(old.scram_sha_256.clone(), old, now));
             Ok(edits)
         })
     }
 
-    /// Gives the password of `old` the hash and the SCRAM keys of `new`; `Conflict` if it was
-    /// changed meanwhile. Sessions continue.
+    /// Replaces the hash and the SCRAM keys of an unchanged password; `Conflict` if the stored
+    /// credentials no longer match `old`. Sessions continue.
     pub fn upgrade_hash(old: Credentials, new: Credentials) -> Self {
         let upgrade = Self::derived(move |row, _| {
             let epochs = Epochs::of(row)?;
-            Ok(vec![password(
+            Ok(vec![password_edit(
                 &new,
                 epochs.session_epoch,
                 &epochs.kept_app_passwords,
             )])
         });
+
         upgrade.by(Author::Server).only_if(move |stored| {
             stored.password_hash == old.password_hash
                 && stored.scram_sha_256 == old.scram_sha_256
@@ -115,15 +122,15 @@ impl Change<Credentials> {
             if author == Author::User {
                 value["epoch"] = Epochs::of(row)?.session_epoch.into();
             }
-            Ok(vec![app_password(&app.sha_256, value)])
+            Ok(vec![app_password_edit(&app.sha_256, value)])
         })
     }
 
     /// Removes an app password.
     pub fn remove_app_password(app: AppPassword, now: UnixTime) -> Self {
         Self::derived(move |row, _| {
-            let mut edits = vec![app_password(&app.sha_256, Value::Null)];
-            edits.extend(former(
+            let mut edits = vec![app_password_edit(&app.sha_256, Value::Null)];
+            edits.extend(former_password_edit(
                 app.scram_sha_256.clone(),
                 Credentials::from_row(row)?,
                 now,
@@ -133,7 +140,7 @@ impl Change<Credentials> {
     }
 }
 
-fn password(new: &Credentials, epoch: u64, kept_app_passwords: &[String]) -> Edit {
+fn password_edit(new: &Credentials, epoch: u64, kept_app_passwords: &[String]) -> Edit {
     let values = [
         ("password_hash", json!(new.password_hash)),
         ("scram_sha_256", json!(new.scram_sha_256)),
@@ -146,8 +153,8 @@ fn password(new: &Credentials, epoch: u64, kept_app_passwords: &[String]) -> Edi
     }
 }
 
-/// Both sides of a cut can create one name, so the digest identifies an app password.
-fn app_password(sha_256: &str, value: Value) -> Edit {
+/// Both sides of a cut can use the same name, so the digest identifies an app password.
+fn app_password_edit(sha_256: &str, value: Value) -> Edit {
     Edit::Member {
         list: "app_passwords".to_owned(),
         id_field: "sha_256".to_owned(),
@@ -156,9 +163,13 @@ fn app_password(sha_256: &str, value: Value) -> Edit {
     }
 }
 
-/// Adds keys to the former passwords. These allow no login, so it does no harm that a conflict can
-/// lose one.
-fn former(keys: Option<String>, mut credentials: Credentials, now: UnixTime) -> Option<Edit> {
+/// Adds SCRAM keys to the former passwords. A conflict can lose this edit, which is harmless:
+/// former passwords allow no login.
+fn former_password_edit(
+    keys: Option<String>,
+    mut credentials: Credentials,
+    now: UnixTime,
+) -> Option<Edit> {
     credentials.note_former(Some(keys?), now);
     Some(Edit::field("former", json!(credentials.former)))
 }

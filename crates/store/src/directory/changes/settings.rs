@@ -87,8 +87,8 @@ settings!(Token {
 });
 
 impl Change<Administrator> {
-    /// Sets the password, and the tokens of earlier ones that stay valid. They are one setting, so
-    /// that a password that loses keeps no token.
+    /// Sets the password, and which tokens of earlier passwords stay valid. Both are one setting,
+    /// so that a password that loses a conflict keeps no token valid.
     pub fn set_password_hash(hash: &str, kept_tokens: &[String]) -> Self {
         let values = [
             ("password_hash", json!(hash)),
@@ -105,29 +105,34 @@ impl Change<Administrator> {
         Self::set_domains(seen, new).and(Self::of(role_edit(new)))
     }
 
-    /// Replaces the domains that the caller has seen. What it merely keeps does not undo a change
-    /// of the role, or the withdrawal of a domain, in another data center.
+    /// Replaces the domains that the caller has seen. A domain that is merely kept does not undo
+    /// a concurrent change of the role, or the withdrawal of a domain, in another data center.
     pub fn set_domains(seen: &Rights, new: &Rights) -> Self {
-        let (domains, none) = (Administrator::DOMAINS, BTreeSet::new());
-        let whole = Self::of(Edit::field("rights", new.stored()));
+        let domains = Administrator::DOMAINS;
+        let no_domains = BTreeSet::new();
+        let set_whole_rights = Self::of(Edit::field("rights", new.stored()));
         let cancel = |domain| Self::of(domains.edit(domain, Value::Null).cancelled());
+
         let (before, after) = match (&seen.domain_access, &new.domain_access) {
             (DomainAccess::All, DomainAccess::All) => return Self::default(),
-            // With the role: one that was meant for some domains must not apply to all.
+            // Set the role, too: a concurrent role for some domains must not apply to all.
             (DomainAccess::Domains(before), DomainAccess::All) => {
                 let role = Self::of(role_edit(new));
-                return whole.and(role).and(before.iter().map(cancel).collect());
+                return set_whole_rights
+                    .and(role)
+                    .and(before.iter().map(cancel).collect());
             }
-            (DomainAccess::All, DomainAccess::Domains(after)) => (&none, after),
+            (DomainAccess::All, DomainAccess::Domains(after)) => (&no_domains, after),
             (DomainAccess::Domains(before), DomainAccess::Domains(after)) => (before, after),
         };
-        whole
+
+        set_whole_rights
             .and(domains.remove(before.difference(after)))
             .and(after.difference(before).map(cancel).collect())
     }
 }
 
-/// All of the permissions but the domains. Its key sorts after `rights`, so it is applied later.
+/// Sets all rights except the domains. Its key sorts after `rights`, so it is applied later.
 fn role_edit(rights: &Rights) -> Edit {
     let stored = rights.stored();
     let values = ["scopes", "has_all_scopes", "role", "foreign_senders"]
@@ -195,19 +200,19 @@ impl<R: Changeable, T: StoredValue + 'static> Members<R, T> {
         Self { id_field, ..self }
     }
 
-    /// Adds these members, or replaces those with their IDs.
+    /// Adds these members; each replaces an existing member with the same ID.
     pub fn add<'a>(&self, members: impl IntoIterator<Item = &'a T>) -> Change<R> {
         members
             .into_iter()
-            .map(|it| Change::of(self.edit(it, it.stored())))
+            .map(|member| Change::of(self.edit(member, member.stored())))
             .collect()
     }
 
-    /// Removes the members with the IDs of these.
+    /// Removes these members; only their IDs are compared.
     pub fn remove<'a>(&self, members: impl IntoIterator<Item = &'a T>) -> Change<R> {
         members
             .into_iter()
-            .map(|it| Change::of(self.edit(it, Value::Null)))
+            .map(|member| Change::of(self.edit(member, Value::Null)))
             .collect()
     }
 
@@ -228,7 +233,7 @@ impl<R: Changeable, T: StoredValue + 'static> Members<R, T> {
 
 /// The value of a setting.
 pub trait StoredValue {
-    /// The value as its record has it.
+    /// The value as it appears in the JSON of its record.
     fn stored(&self) -> Value;
 }
 
@@ -258,9 +263,9 @@ macro_rules! changeable {
     ($($record:ty $(: $exists:expr)?),+) => {
         $(impl Changeable for $record {
             fn from_row(row: &[u8]) -> Result<Self, ErrorKind> {
-                let found = (!row.is_empty()).then(|| Self::decode(row)).transpose();
-                let found = found.map_err(|_| ErrorKind::Corrupt)?;
-                found$(.filter($exists))?.ok_or(ErrorKind::Missing)
+                let record = (!row.is_empty()).then(|| Self::decode(row)).transpose();
+                let record = record.map_err(|_| ErrorKind::Corrupt)?;
+                record$(.filter($exists))?.ok_or(ErrorKind::Missing)
             }
 
             fn to_row(&self) -> Vec<u8> {
