@@ -1,6 +1,5 @@
 //! What records mean for mail, whatever source they come from.
 
-#[cfg(feature = "client")]
 use std::net::SocketAddr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
@@ -13,7 +12,6 @@ use crate::allowed_networks::AllowedNetworks;
 use crate::answer::{DnsAnswer, DnsFailure, LookupError, MAX_TTL, ProofError};
 use crate::hosts_file::addresses_in;
 use crate::mail_hosts::{FoundHosts, address_as_host, exchanges};
-#[cfg(feature = "client")]
 use crate::name_servers::NameServers;
 use crate::record::{
     AliasPath, QueryMode, RecordData, RecordKind, ServerAnswer, dns_name, reverse_name,
@@ -80,18 +78,15 @@ pub(crate) struct SearchResult {
 #[derive(Debug)]
 enum Source {
     Table(DnsTable),
-    #[cfg(feature = "client")]
     Servers(Box<NameServers>),
 }
 
 impl DnsResolver {
     /// Asks these name servers; if there are none, those of `/etc/resolv.conf`, in their order.
-    #[cfg(feature = "client")]
     pub fn new(servers: Vec<SocketAddr>, allowed: AllowedNetworks, limits: DnsLimits) -> Self {
         Self::of_servers(NameServers::new(servers, &limits), allowed, limits)
     }
 
-    #[cfg(feature = "client")]
     pub(crate) fn of_servers(
         servers: NameServers,
         allowed: AllowedNetworks,
@@ -351,7 +346,6 @@ impl RecordSource for DnsResolver {
     fn responds(&self) -> BoxFuture<'_, bool> {
         match &self.source {
             Source::Table(_) => Box::pin(std::future::ready(true)),
-            #[cfg(feature = "client")]
             Source::Servers(servers) => Box::pin(servers.responds()),
         }
     }
@@ -416,10 +410,6 @@ impl Resolver for DnsResolver {
 }
 
 impl Source {
-    #[cfg_attr(
-        not(feature = "client"),
-        expect(clippy::unused_async, reason = "only name servers need time")
-    )]
     async fn ask(
         &self,
         name: &str,
@@ -428,19 +418,13 @@ impl Source {
     ) -> Result<ServerAnswer, DnsFailure> {
         match self {
             Self::Table(table) => table.ask(name, kind, mode),
-            #[cfg(feature = "client")]
             Self::Servers(servers) => servers.ask(name, kind, mode).await,
         }
     }
 
-    #[cfg_attr(
-        not(feature = "client"),
-        expect(clippy::unused_async, reason = "only name servers need time")
-    )]
     async fn check_proofs(&self) -> Result<(), ProofError> {
         match self {
             Self::Table(table) => table.check_proofs(),
-            #[cfg(feature = "client")]
             Self::Servers(servers) => servers.check_proofs().await,
         }
     }
@@ -449,7 +433,6 @@ impl Source {
     fn could_prove(&self) -> bool {
         match self {
             Self::Table(table) => table.check_proofs().is_ok(),
-            #[cfg(feature = "client")]
             Self::Servers(servers) => servers.could_prove(),
         }
     }
@@ -457,7 +440,6 @@ impl Source {
     fn search_list(&self) -> Vec<String> {
         match self {
             Self::Table(_) => Vec::new(),
-            #[cfg(feature = "client")]
             Self::Servers(servers) => servers.search_list(),
         }
     }
@@ -466,7 +448,6 @@ impl Source {
     fn hosts_file(&self) -> String {
         match self {
             Self::Table(_) => String::new(),
-            #[cfg(feature = "client")]
             Self::Servers(servers) => servers.hosts_file(),
         }
     }

@@ -1,10 +1,8 @@
 //! All look-ups in the DNS: hosts that receive mail for a domain, their certificates, addresses,
 //! names and texts.
 //!
-//! [`Resolver`] is the interface. It and its types need no DNS library: with
-//! `default-features = false` they are all that this crate has, together with a table of records
-//! for tests. The feature `client` adds `DnsResolver::new`, which asks name servers. Both sources
-//! have only records; what these mean for mail is decided here, by the same code for both.
+//! [`Resolver`] is the interface. [`DnsResolver`] asks name servers, or in tests a table. Both
+//! sources have only records; what these mean for mail is decided here, by the same code for both.
 //!
 //! The checks of senders need plain records of names that strangers choose. They ask a
 //! [`RecordSource`], through a [`RecordCache`].
@@ -35,7 +33,6 @@ mod dane;
 mod dns_resolver;
 mod hosts_file;
 mod mail_hosts;
-#[cfg(feature = "client")]
 mod name_servers;
 mod record;
 mod record_cache;
@@ -48,7 +45,6 @@ pub use allowed_networks::{AllowedNetworks, PRIVATE_VIEW, is_private};
 pub use answer::{DnsAnswer, DnsFailure, LookupError, ProofError};
 pub use client_lookups::ClientLookups;
 pub use dns_resolver::{DnsLimits, DnsResolver};
-#[cfg(feature = "client")]
 pub use name_servers::unsupported_name_servers;
 pub use record::{RecordData, RecordKind, is_within, reverse_labels, reverse_name};
 pub use record_cache::RecordCache;

@@ -5,18 +5,33 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use xtask::command::{cargo, output};
 
-/// Dependencies that have other features in that crate, in `cargo test` or in `cargo run` than in
-/// the workspace. They would be compiled twice.
+/// Dependencies that have other features in `cargo run`, `cargo test` or `cargo test -p CRATE` than
+/// in the workspace. They would be compiled twice, with all crates above them.
 pub(super) fn faults() -> Result<Vec<String>> {
     let whole = dependencies(&["--workspace"])?;
-    let mut parts = dependencies(&["--package", "cassmail-features"])?;
-    parts.extend(dependencies(&[])?);
+
+    let mut parts = dependencies(&[])?;
     parts.extend(dependencies(&["--edges", "no-dev"])?);
+    // The pure crates do not use `tools/features`; they build in seconds.
+    for line in dependencies(&[
+        "--workspace",
+        "--invert",
+        "cassmail-features",
+        "--depth",
+        "1",
+    ])? {
+        parts.extend(dependencies(&["--package", package_name(&line)])?);
+    }
+
     Ok(parts.difference(&whole).map(|line| fault(line)).collect())
 }
 
+fn package_name(line: &str) -> &str {
+    line.split(' ').next().unwrap_or_default()
+}
+
 fn fault(line: &str) -> String {
-    let name = line.split(' ').next().unwrap_or_default();
+    let name = package_name(line);
     format!(
         "tools/features: the workspace does not use {line}; add what turns on its features, which \
          is shown by: cargo tree --workspace --edges features --invert {name}"
