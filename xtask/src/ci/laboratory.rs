@@ -39,7 +39,7 @@ pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
             .args(["simulate", "--planted"])
             .args(patch?.path().file_stem());
         // Incremental compilation pays here: each fault changes only a few lines.
-        simulation.env_remove("CARGO_INCREMENTAL");
+        simulation.env("CARGO_INCREMENTAL", "1");
 
         runner.run(Step::task(simulation).with_extra_time())?;
     }
