@@ -20,6 +20,16 @@ spec:
             app.kubernetes.io/name: cassmail
             app.kubernetes.io/component: scrub
         spec:
+          # The pod starts only next to a server. While all servers are stopped, the store may be
+          # half restored or moved, and a scrub would take bodies for orphans.
+          affinity:
+            podAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  labelSelector:
+                    matchLabels:
+                      app.kubernetes.io/name: cassmail
+                      app.kubernetes.io/component: server
           restartPolicy: Never
           automountServiceAccountToken: false
           enableServiceLinks: false

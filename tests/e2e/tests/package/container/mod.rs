@@ -108,12 +108,22 @@ fn the_service_and_the_budget_select_the_servers_and_not_the_jobs() {
 }
 
 #[test]
-fn the_pods_of_scrub_and_init_differ_only_in_their_arguments() {
+fn the_pod_of_a_scrub_is_that_of_init_but_starts_only_next_to_a_server() {
     if !manifests::can_be_read() {
         return;
     }
     let manifests = Manifests::read(&CASSANDRA_FILES);
+
+    let affinity = &manifests.pod("CronJob")["affinity"];
+    let term = &affinity["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"][0];
+    let neighbor = &term["labelSelector"]["matchLabels"];
+    assert!(manifests.selects(neighbor, "Deployment"));
+    assert!(!manifests.selects(neighbor, "Job"));
+    // The scheduler lets a pod start alone if it fits its own affinity.
+    assert!(!manifests.selects(neighbor, "CronJob"));
+
     let mut expected = manifests.pod("Job").clone();
+    expected["affinity"] = affinity.clone();
     expected["containers"][0]["args"] = serde_json::json!(["scrub"]);
     assert_eq!(*manifests.pod("CronJob"), expected);
 }
