@@ -21,8 +21,11 @@ impl RawValue {
     /// A text value. A private key in place of its path is dropped here, so that no error or log
     /// line can quote it.
     pub(crate) fn from_text(text: &str) -> Self {
-        if text.contains("PRIVATE KEY-----") {
-            return Self::Other("a private key; save it in a file, and name that file");
+        /// `-----BEGIN` in Base64, as the secrets of Kubernetes have it.
+        const ENCODED_PEM: &str = "LS0tLS1CRUdJT";
+
+        if text.contains("PRIVATE KEY-----") || text.starts_with(ENCODED_PEM) {
+            return Self::Other("PEM text; save it in a file, and name that file");
         }
         Self::Text(text.to_owned())
     }

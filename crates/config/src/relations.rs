@@ -446,7 +446,11 @@ fn the_authority_has_a_url(settings: &Settings) -> Option<RelationError> {
     let rest = url.strip_prefix("https://").unwrap_or_default();
     let has_host = !rest.is_empty() && !rest.starts_with(['/', ':', '?']);
     (!has_host || !rest.bytes().all(is_in_url)).then(|| {
-        let text = format!("expected a URL that begins with https://, got {url:?}");
+        let text = if url.contains('@') {
+            "expected a URL without a user name or a password".to_owned()
+        } else {
+            format!("expected a URL that begins with https://, got {url:?}")
+        };
         fault("tls.acme.directory", text)
     })
 }

@@ -29,6 +29,10 @@ pub enum SecretError {
     /// Every user of this machine may read the file.
     #[error("{0} is readable by all users of this machine; fix it with: chmod o= {0}")]
     ReadableByAll(PathBuf),
+    /// The file does not exist. Only the nearest folder that exists is named, since the rest of the
+    /// path may be the secret itself.
+    #[error("found no such file in {0}; expected the path of a file that contains the secret")]
+    Missing(PathBuf),
     /// The file cannot be read.
     #[error("failed to read {path}")]
     Read {
@@ -45,6 +49,13 @@ pub enum SecretError {
 /// # Errors
 /// See [`SecretError`].
 pub fn read_secret(path: &Path) -> Result<Secret, SecretError> {
+    if is_missing(path) {
+        let folder = path.ancestors().find(|folder| folder.is_dir());
+        return Err(SecretError::Missing(
+            folder.unwrap_or(Path::new(".")).to_owned(),
+        ));
+    }
+
     let failed = failed_to_read(path);
     let mut file = open(path)?;
     let mut text = String::new();
@@ -72,6 +83,16 @@ fn open(path: &Path) -> Result<File, SecretError> {
     } else {
         Err(SecretError::ReadableByAll(path.to_owned()))
     }
+}
+
+/// Whether nothing has this path, or the path is too long to be one.
+fn is_missing(path: &Path) -> bool {
+    path.symlink_metadata().is_err_and(|error| {
+        matches!(
+            error.kind(),
+            io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename
+        )
+    })
 }
 
 fn failed_to_read(path: &Path) -> impl Fn(io::Error) -> SecretError {
@@ -115,7 +136,15 @@ mod tests {
 
     #[test]
     fn a_missing_secret_file_is_named() {
-        let missing = read_secret(Path::new("/nonexistent/key.pem")).unwrap_err();
+        let missing = check_secret_file(Path::new("/nonexistent/key.pem")).unwrap_err();
         assert_eq!(missing.to_string(), "failed to read /nonexistent/key.pem");
+    }
+
+    #[test]
+    fn a_secret_in_place_of_its_path_is_not_quoted() {
+        for secret in ["hush", "hush/hush", "/etc/hush", &"hush".repeat(100)] {
+            let error = read_secret(Path::new(secret)).unwrap_err();
+            assert!(!format!("{error} {error:?}").contains("hush"), "{error}");
+        }
     }
 }

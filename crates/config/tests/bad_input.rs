@@ -676,9 +676,19 @@ fn a_private_key_in_place_of_its_path_is_refused_and_not_quoted() {
 
     let in_file = errors(&format!("[tls]\nkey = \"\"\"{key}\"\"\""));
     let in_variable = variable("CASSMAIL_TLS__KEY", key).unwrap_err().to_string();
+    let encoded = errors("tls.key = 'LS0tLS1CRUdJTiBQc2VjcmV0'");
 
-    for error in [in_file, in_variable] {
-        assert!(error.contains("got a private key; save it"), "{error}");
+    for error in [in_file, in_variable, encoded] {
+        assert!(error.contains("got PEM text; save it"), "{error}");
         assert!(!error.contains("c2VjcmV0"), "{error}");
     }
+}
+
+#[test]
+fn a_password_in_a_url_is_not_quoted() {
+    let error = errors("tls.acme.directory = 'https://mail:hush@ca.example'");
+    assert!(
+        error.ends_with("without a user name or a password"),
+        "{error}"
+    );
 }

@@ -56,10 +56,15 @@ impl FromStr for LdapUrl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if text.contains('@') {
+            // The URL is not quoted, since it may have a password.
+            return Err("expected a URL without a user name or a password".to_owned());
+        }
+
         let invalid_url =
             || format!("expected ldaps://HOST[:PORT] or ldap://HOST[:PORT], got {text:?}");
         let url = Url::parse(text).map_err(|_| invalid_url())?;
-        if url.path().len() > 1 || text.contains(['@', '?', '#', '%', ',']) {
+        if url.path().len() > 1 || text.contains(['?', '#', '%', ',']) {
             return Err(invalid_url());
         }
 
@@ -261,5 +266,13 @@ mod tests {
         ] {
             assert!(text.parse::<LdapUrl>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn a_password_in_a_url_is_not_quoted() {
+        let error = "ldaps://mail:hush@dc.example"
+            .parse::<LdapUrl>()
+            .unwrap_err();
+        assert!(!error.contains("hush"), "{error}");
     }
 }
