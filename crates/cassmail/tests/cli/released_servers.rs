@@ -7,7 +7,7 @@ use std::os::unix::net::UnixListener;
 use crate::run::{cassmail, run_with};
 
 const PASSWORD: &str = "three blue trams";
-const LATEST: &str = include_str!("released_servers/71f88f0.txt");
+const LATEST: &str = include_str!("released_servers/4371a68.txt");
 
 /// The lines of a recording that have this mark, without it.
 fn marked<'a>(recording: &'a str, mark: &str) -> Vec<&'a str> {
@@ -80,6 +80,11 @@ fn commands_read_the_answers_of_0730511() {
 
 #[test]
 fn commands_read_the_answers_of_71f88f0() {
+    replay(include_str!("released_servers/71f88f0.txt"));
+}
+
+#[test]
+fn commands_read_the_answers_of_4371a68() {
     replay(LATEST);
 }
 
