@@ -49,13 +49,6 @@ pub enum SecretError {
 /// # Errors
 /// See [`SecretError`].
 pub fn read_secret(path: &Path) -> Result<Secret, SecretError> {
-    if is_missing(path) {
-        let folder = path.ancestors().find(|folder| folder.is_dir());
-        return Err(SecretError::Missing(
-            folder.unwrap_or(Path::new(".")).to_owned(),
-        ));
-    }
-
     let failed = failed_to_read(path);
     let mut file = open(path)?;
     let mut text = String::new();
@@ -85,20 +78,17 @@ fn open(path: &Path) -> Result<File, SecretError> {
     }
 }
 
-/// Whether nothing has this path, or the path is too long to be one.
-fn is_missing(path: &Path) -> bool {
-    path.symlink_metadata().is_err_and(|error| {
-        matches!(
-            error.kind(),
-            io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename
-        )
-    })
-}
-
 fn failed_to_read(path: &Path) -> impl Fn(io::Error) -> SecretError {
-    |source| SecretError::Read {
-        path: path.to_owned(),
-        source,
+    |source| match source.kind() {
+        // A key is too long for the name of a file.
+        io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename => {
+            let folder = path.ancestors().find(|folder| folder.is_dir());
+            SecretError::Missing(folder.unwrap_or(Path::new(".")).to_owned())
+        }
+        _ => SecretError::Read {
+            path: path.to_owned(),
+            source,
+        },
     }
 }
 
@@ -135,9 +125,14 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_secret_file_is_named() {
-        let missing = check_secret_file(Path::new("/nonexistent/key.pem")).unwrap_err();
-        assert_eq!(missing.to_string(), "failed to read /nonexistent/key.pem");
+    fn the_folder_of_a_missing_secret_file_is_named() {
+        let missing = check_secret_file(Path::new("/etc/nonexistent/key.pem")).unwrap_err();
+        assert!(
+            missing
+                .to_string()
+                .starts_with("found no such file in /etc;"),
+            "{missing}"
+        );
     }
 
     #[test]

@@ -186,9 +186,10 @@ fn unusable_certificates_and_keys_are_named_with_their_setting() {
     let made = rcgen::generate_simple_self_signed(["mx.here.example".to_owned()]).unwrap();
     let (chain, key) = (made.cert.pem(), made.signing_key.serialize_pem());
     write(&server, "cert.pem", &chain, 0o644);
-    assert_eq!(
-        tls_error(&server),
-        "/cassmail.toml:6: tls.key: failed to read /key.pem: No such file or directory (os error 2)"
+    let error = tls_error(&server);
+    assert!(
+        error.starts_with("/cassmail.toml:6: tls.key: found no such file in "),
+        "{error}"
     );
     write(&server, "key.pem", &key, 0o644);
     assert_eq!(

@@ -79,7 +79,12 @@ fn a_missing_file_fails_the_check_as_it_fails_the_start() {
         let text = text.replace("FOLDER", server.folder.path().to_str().unwrap());
         std::fs::write(server.path("cassmail.toml"), text).unwrap();
         let checked = server.run(&["config", "check"]);
-        assert!(checked.error(78).contains("/missing"), "{key}: {checked:?}");
+        let error = checked.error(78);
+        // The path of a secret may be the secret itself, so only its setting is named.
+        let (_, name) = key.rsplit_once('.').unwrap();
+        let is_secret = name == "key" || (name.ends_with("_file") && name != "jwks_file");
+        assert_eq!(error.contains("/missing"), !is_secret, "{key}: {error}");
+        assert!(!is_secret || error.contains(name), "{key}: {error}");
         assert!(!server.path("data").exists(), "the check creates nothing");
         if optional_cases().iter().any(|case| case.0 == key) {
             continue;
