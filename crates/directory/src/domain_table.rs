@@ -53,10 +53,22 @@ pub(crate) struct DomainCheck {
 impl DomainTable {
     /// The entry of a domain, in any spelling; none if the store has to be asked.
     pub(crate) fn get(&self, name: &Domain, now: Moment) -> Option<Arc<DomainEntry>> {
-        self.confirmed_at
-            .filter(|&at| now.since(at) < CONFIRMATION_TTL)?;
+        if !self.is_confirmed(now) {
+            return None;
+        }
         let mut spellings = name.spellings().into_iter();
         spellings.find_map(|name| self.entries.get(&name).cloned())
+    }
+
+    /// All entries; none if the store has to be asked.
+    pub(crate) fn all(&self, now: Moment) -> Option<impl Iterator<Item = &DomainEntry>> {
+        self.is_confirmed(now)
+            .then(|| self.entries.values().map(Arc::as_ref))
+    }
+
+    fn is_confirmed(&self, now: Moment) -> bool {
+        self.confirmed_at
+            .is_some_and(|at| now.since(at) < CONFIRMATION_TTL)
     }
 
     /// This process may have changed a domain: the table answers again after the next check.

@@ -37,6 +37,22 @@ impl Directory {
         Ok(entry)
     }
 
+    /// The aliases of a domain, in their canonical spelling. It examines all domains, so it is not
+    /// for every mail.
+    pub async fn aliases_of_domain(&self, domain: &Domain) -> StoreResult<Vec<Domain>> {
+        let spellings = domain.spellings();
+        let alias_name = |entry: &DomainEntry| {
+            let is_alias = spellings.contains(entry.alias_of.as_ref()?);
+            is_alias.then(|| entry.name.canonical())
+        };
+
+        if let Some(entries) = self.domain_table.lock().all(self.clock.now()) {
+            return Ok(entries.filter_map(alias_name).collect());
+        }
+        let entries = self.store.list_records::<DomainEntry>().await?;
+        Ok(entries.iter().filter_map(alias_name).collect())
+    }
+
     /// Checks whether the domains in memory are current; call it every
     /// [`DOMAIN_CHECK_INTERVAL`](crate::DOMAIN_CHECK_INTERVAL). Returns all domains if it has read
     /// them, which it does within half a minute after a change.

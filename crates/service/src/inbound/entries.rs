@@ -14,7 +14,7 @@ use cassmail_store::StoreResult;
 use cassmail_store::sets::{Access, SenderPattern, SetOwner};
 
 use super::decision::{Content, MessageFacts};
-use super::{EntryOwner, Inbound, InboundMode, guards_own_name};
+use super::{EntryOwner, Inbound, InboundMode};
 
 /// An entry that fits.
 pub(super) type Entry = (SenderPattern, Access);
@@ -148,10 +148,19 @@ impl<'a> EntrySearch<'a> {
                 None => return Ok(true),
             },
         };
-        if owner.domain() == user_domain {
+        let owner_domain = owner.domain();
+        if owner_domain == user_domain {
             return Ok(false);
         }
-        Ok(*access == Access::Allow || !guards_own_name(self.directory, owner, pattern).await?)
+        if *access == Access::Allow {
+            return Ok(true);
+        }
+
+        if owner.guards(&owner_domain, pattern) {
+            return Ok(false);
+        }
+        let aliases = self.directory.aliases_of_domain(&owner_domain).await?;
+        Ok(!aliases.iter().any(|alias| owner.guards(alias, pattern)))
     }
 
     /// The first block entry that fits and applies, or else the first such allow entry.

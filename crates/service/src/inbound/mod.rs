@@ -46,7 +46,7 @@ pub(crate) use counts::recent_counts;
 pub use filter_answer::FilterAnswer;
 pub(crate) use held_message::{CompleteMessage, HeldMessage};
 pub(crate) use judge::{Arrival, ArrivalRecipient};
-pub(crate) use own_names::{EntryOwner, guards_own_name};
+pub(crate) use own_names::EntryOwner;
 pub use rspamd::RspamdOptions;
 pub use vacation_reply::VacationReply;
 pub(crate) use verdict::Verdict;

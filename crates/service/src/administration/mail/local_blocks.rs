@@ -1,12 +1,14 @@
 //! Finds the block entries that also refuse senders of this server, so that commands can warn.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
+use cassmail_mail::Domain;
+use cassmail_store::directory::DomainEntry;
 use cassmail_store::sets::{Access, SenderPattern};
 
 use super::{InboundEntry, RulesScope};
 use crate::administration::{AdminResult, Administration};
-use crate::inbound::{EntryOwner, guards_own_name};
+use crate::inbound::EntryOwner;
 
 impl Administration {
     /// For each entry, whether it blocks logins, relays or local users of a hosted domain. Whether
@@ -15,20 +17,14 @@ impl Administration {
         let mut hosted = HostedNames::default();
         if entries.iter().any(|entry| blocking_owner(entry).is_some()) {
             for domain in self.domains().await? {
-                hosted.add(domain.name.canonical().as_str());
+                hosted.add(&domain);
             }
         }
 
-        let mut answers = Vec::new();
-        for entry in entries {
-            answers.push(match blocking_owner(entry) {
-                Some(owner) if hosted.fits(&entry.sender) => {
-                    !guards_own_name(&self.directory, owner, &entry.sender).await?
-                }
-                _ => false,
-            });
-        }
-        Ok(answers)
+        Ok(entries
+            .iter()
+            .map(|entry| hosted.are_blocked_by(entry))
+            .collect())
     }
 }
 
@@ -50,15 +46,33 @@ fn blocking_owner(entry: &InboundEntry) -> Option<EntryOwner<'_>> {
 struct HostedNames {
     domains: HashSet<String>,
     parents: HashSet<String>,
+    /// For each domain, its own name and those of its aliases.
+    own_names: HashMap<Domain, Vec<Domain>>,
 }
 
 impl HostedNames {
-    fn add(&mut self, mut name: &str) {
+    fn add(&mut self, entry: &DomainEntry) {
+        let domain = entry.name.canonical();
+        let owner = entry.alias_of.as_ref().unwrap_or(&domain).canonical();
+        self.own_names
+            .entry(owner)
+            .or_default()
+            .push(domain.clone());
+
+        let mut name = domain.as_str();
         self.domains.insert(name.to_owned());
         while let Some((_, parent)) = name.split_once('.') {
             self.parents.insert(parent.to_owned());
             name = parent;
         }
+    }
+
+    fn are_blocked_by(&self, entry: &InboundEntry) -> bool {
+        let Some(owner) = blocking_owner(entry) else {
+            return false;
+        };
+        let mut own_names = self.own_names.get(&owner.domain()).into_iter().flatten();
+        self.fits(&entry.sender) && !own_names.any(|name| owner.guards(name, &entry.sender))
     }
 
     fn fits(&self, pattern: &SenderPattern) -> bool {

@@ -1,5 +1,6 @@
 //! Allow and block entries.
 
+use cassmail_mail::Domain;
 use cassmail_service::InboundMode::{Enforce, Mark, Observe};
 use cassmail_service::administration::mail::{InboundEntry, RuleAuthor, RulesScope};
 use cassmail_store::sets::Access::{self, Allow, Block};
@@ -217,6 +218,27 @@ async fn an_entry_that_contains_the_domain_of_its_owner_blocks_only_strangers() 
         )
         .await;
         assert!(reply.starts_with("550 5.7.1"), "{scope} {entry}: {reply}");
+    }
+}
+
+#[tokio::test]
+async fn an_entry_for_the_parent_of_a_former_name_blocks_only_strangers() {
+    let node = checking(Mark).await;
+    let [old, new] =
+        ["lab.here.example", "lab.example"].map(|name| name.parse::<Domain>().unwrap());
+    node.administration
+        .add_domain(old.clone(), None)
+        .await
+        .unwrap();
+    node.add_account("kim@lab.here.example").await;
+    set(&node, "lab.here.example", Block, "here.example").await;
+
+    node.administration.rename_domain(&old, new).await.unwrap();
+
+    for kim in ["kim@lab.here.example", "kim@lab.example"] {
+        assert!(is_stored(&submit(&node, &[kim], &message(BOB)).await));
+        let reply = send(&node, (SHOP, "a@shop.example"), &[kim], &message(BOB)).await;
+        assert!(reply.starts_with("550 5.7.1"), "{reply}");
     }
 }
 
