@@ -10,6 +10,10 @@ spec:
   schedule: "0 1 * * 1,6"
   concurrencyPolicy: Forbid
   jobTemplate:
+    metadata:
+      labels:
+        app.kubernetes.io/name: cassmail
+        app.kubernetes.io/component: scrub
     spec:
       # A scrub also fails for damage that it cannot fix, which a retry would only find again. The
       # next scrub continues an interrupted one.
