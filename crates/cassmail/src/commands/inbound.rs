@@ -140,6 +140,15 @@ async fn warn_of_new_block(client: &Client, scope: Scope<'_>, sender: &str) {
     }
 }
 
+/// Warns of the entries of a domain and its accounts that block senders of this server. When the
+/// domain loses an alias, an entry that guarded this name against strangers becomes such an entry.
+pub(crate) async fn warn_of_blocks_in(client: &Client, domain: &str) {
+    let entries = read_entries(client, Scope::Domain(domain), EntriesQuery::default()).await;
+    for entry in entries.iter().flatten() {
+        warn_of_local_senders(entry);
+    }
+}
+
 fn warn_of_local_senders(entry: &EntryInfo) {
     if entry.blocks_local_senders {
         print::remark(format!(

@@ -281,3 +281,18 @@ fn block_and_list_warn_of_entries_that_fit_accounts_of_this_server() {
     let warnings = typed(&server, "inbound list").stderr;
     assert_eq!(warnings.matches(WARNING).count(), 4, "{warnings}");
 }
+
+#[test]
+fn removing_a_former_name_warns_of_the_entries_that_have_guarded_it() {
+    let server = SERVED.furnished();
+    typed(&server, "domain add lab.here.example").done();
+    typed(&server, "inbound block here.example --for bob@here.example").done();
+    typed(&server, "domain rename here.example new.example").done();
+    assert_eq!(typed(&server, "inbound list").stderr, "");
+
+    let removal = typed(&server, "domain remove here.example");
+
+    removal.done();
+    let warning = "the entry here.example for bob@new.example also blocks accounts";
+    assert!(removal.stderr.contains(warning), "{removal:?}");
+}

@@ -88,16 +88,27 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
             with_accounts,
             yes,
         } => {
-            let had_policy = mta_sts::has_policy(client, &name).await;
-            if with_accounts {
-                purge_domain(client, &name, yes).await?;
-            } else {
-                call(client, &domains::REMOVE, [&name], &()).await?;
-            }
-            warnings::of_removed_domain(client, &name).await;
-            if had_policy {
-                mta_sts::warn_of_removal(&name);
-            }
+            remove_domain(client, &name, with_accounts, yes).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn remove_domain(client: &Client, name: &str, with_accounts: bool, yes: bool) -> Outcome {
+    let before = call(client, &domains::SHOW, [name], &()).await;
+    if with_accounts {
+        purge_domain(client, name, yes).await?;
+    } else {
+        call(client, &domains::REMOVE, [name], &()).await?;
+    }
+
+    warnings::of_removed_domain(client, name).await;
+    if let Ok(domain) = before {
+        if domain.mta_sts.is_some() {
+            mta_sts::warn_of_removal(name);
+        }
+        if let Some(owner) = &domain.alias_of {
+            inbound::warn_of_blocks_in(client, owner).await;
         }
     }
     Ok(())
