@@ -20,6 +20,7 @@
 
 pub mod delivery;
 pub mod settings;
+mod terminal;
 pub mod usage;
 
 mod authority;
@@ -77,6 +78,7 @@ pub use server::{ACCOUNTS, Options, PASSWORD, Server};
 pub use slapd::Slapd;
 pub use smtp::{Conversation, stuffed};
 pub use smtp_server::{SmtpEvent, field_value, serve_smtp};
+pub use terminal::run_in_terminal;
 pub use wait::Wait;
 pub use wire::{Wire, without_verification};
 

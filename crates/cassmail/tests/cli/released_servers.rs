@@ -4,6 +4,8 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::net::UnixListener;
 
+use cassmail_testbed::run_in_terminal;
+
 use crate::run::{cassmail, run_with};
 
 const PASSWORD: &str = "three blue trams";
@@ -102,4 +104,28 @@ $ store recount --json
 > POST /v1/quota/recount 200 {"counted":1,"full":0,"mended":0,"new":7}
 1 {"counted":1,"full":0,"mended":0,"new":7}"#,
     );
+}
+
+/// A real server would have to run for a day before it warns: retention needs proven time.
+#[test]
+fn a_rule_that_removes_mail_is_set_in_a_terminal_without_a_question_after_yes() {
+    for (kind, name) in [("domain", "a.example"), ("account", "ann@a.example")] {
+        let path = format!("/v1/{kind}s/{}/retention", name.replace('@', "%40"));
+        let exchanges = format!(
+            "> POST {path}/effects 200 {{\"warnings\":[\"This deletes mail.\"]}}\n> PUT {path} 204"
+        );
+        let folder = tempfile::tempdir().unwrap();
+        let socket = UnixListener::bind(folder.path().join("admin.sock")).unwrap();
+        let server = std::thread::spawn(move || serve(&socket, &exchanges));
+
+        let mut command = cassmail(&[kind, "set", name, "--keep-days", "30", "--data"]);
+        command.arg(folder.path());
+        assert!(!run_in_terminal(&mut command, "n").unwrap().success());
+        assert!(
+            run_in_terminal(command.arg("--yes"), "n")
+                .unwrap()
+                .success()
+        );
+        server.join().unwrap();
+    }
 }
