@@ -135,7 +135,12 @@ pub(super) async fn remove_form(user: PageUser, Path(name): Path<String>) -> Out
     let (page, shown) = (page_of(&name, "Remove domain"), readable_name(&name));
     let (mut form, mut confirmation) = (user.own_form().tag(&tag), format!("Remove {shown}"));
     let mut lost = format!("Mail for {shown} will be rejected.");
-    if domain.alias_of.is_none() {
+    if domain.alias_of.is_some() {
+        lost.push_str(
+            " If you have blocked this name against forgers, remove that entry: it would also \
+             block the accounts of related domains on this server.",
+        );
+    } else {
         let Json(usage) = user.get(&domains::SHOW_USAGE, [&name], &()).await?;
         let content = content(&usage);
         if usage.accounts > 0 || usage.aliases > 0 {

@@ -34,6 +34,8 @@ async fn a_domain_is_added_with_its_postmaster_or_as_an_alias() {
         api.shown("/v1/domains/old.example").await["alias_of"],
         "here.example"
     );
+    let removal = browser.open("/domains/old.example/remove").await;
+    removal.shows("If you have blocked this name against forgers");
     browser
         .change("/domains/old.example/remove", "Remove", &[CONFIRMED])
         .await;
