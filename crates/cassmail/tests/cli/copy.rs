@@ -74,7 +74,8 @@ fn cassandra_commands_are_refused_for_other_stores() {
 
 #[test]
 fn the_last_pass_needs_the_data_folder_and_a_target_that_no_server_has_used() {
-    let (old, mut used) = (ALONE.furnished(), ServerFolder::configured(""));
+    let old = ALONE.furnished();
+    let mut used = ALONE.empty();
     let pass = |which, from: &str, to: &std::path::Path| {
         let [from, to] = [&old.path(from), to].map(|it| format!("embedded:{}", it.display()));
         run(&["copy", "--pass", which, "--from", &from, "--to", &to])
