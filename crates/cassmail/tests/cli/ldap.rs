@@ -96,5 +96,5 @@ fn a_password_file_that_all_can_read_or_that_is_missing_is_refused() {
     assert_refused(&server, "chmod");
 
     fs::remove_file(server.path("ldap-password")).unwrap();
-    assert_refused(&server, "/ldap-password");
+    assert_refused(&server, "password_file: found no such file");
 }

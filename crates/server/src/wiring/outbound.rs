@@ -292,7 +292,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("token");
         let read = || token(&file).map(|token| token.expose().to_owned());
-        assert!(read().unwrap_err().starts_with("failed to read "));
+        assert!(read().unwrap_err().starts_with("found no such file "));
         for written in ["first\n", "renewed\n"] {
             write_secret(&file, written);
             assert_eq!(read().as_deref(), Ok(written.trim_end()));
