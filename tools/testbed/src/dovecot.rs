@@ -68,8 +68,10 @@ impl Dovecot {
     pub fn start_on(self, machine: &Machine) {
         let Self(text) = self.set("log_path", "/run/dovecot.log");
         machine.typed(&format!(
-            "cat > /etc/dovecot/conf.d/99-test.conf << 'END'\n{text}END\ndovecot > /dev/null 2>&1"
+            "cat > /etc/dovecot/conf.d/99-test.conf << 'END'\n{text}END"
         ));
+        // The end of a command kills its process group, perhaps before a daemon has left it.
+        machine.typed("setsid --wait dovecot > /dev/null 2>&1");
 
         Wait::up_to(Duration::from_mins(1)).until("Dovecot runs", || {
             machine
