@@ -34,7 +34,8 @@ const CHANGES: [(&str, &str); 7] = [
     ("alias add @set.example sam+#@set.example", "alias list"),
 ];
 
-/// This many of the first [`CHANGES`] add a member to a set, so their earlier numbers stay.
+/// Number of commands at the start of [`CHANGES`] that add a member to a set. A set has to show
+/// every value that was added; other settings show only their last value.
 const SET_CHANGES: usize = 3;
 
 /// The numbers that each setting has to show, by its place in [`CHANGES`].

@@ -180,7 +180,8 @@ impl Run<'_> {
         let session = &self.core.session;
         let mut reads = Vec::with_capacity(bodies.len());
         for id in bodies {
-            let (level, key) = (ConsistencyProfile::Heal, row![id]);
+            let level = ConsistencyProfile::Heal;
+            let key = row![id];
             reads.push(session.read_at::<OwnerCells>(level, SCRUB, Cql::ReadRefs, key));
         }
         let read = run_each(MAX_CONCURRENT_CHECKS, reads).await;

@@ -114,13 +114,14 @@ impl Clusters {
 
     /// Whether the throughput of separate machines is out of proportion to that of a single one.
     fn has_failed_control(&self) -> bool {
-        let Some((_, single)) = self.0.iter().find(|it| it.0.machines == 1) else {
+        let Some((_, single)) = self.0.iter().find(|(shape, _)| shape.machines == 1) else {
             return false;
         };
+
         let mut controls = self
             .0
             .iter()
-            .filter(|it| it.0.topology == Topology::Separate);
+            .filter(|(shape, _)| shape.topology == Topology::Separate);
         controls.any(|(shape, result)| {
             [Work::Mails, Work::Polls].into_iter().any(|work| {
                 let expected = spread(single, work, Round::rate).median * f64::from(shape.machines);
@@ -281,7 +282,8 @@ mod tests {
     #[test]
     fn a_failed_control_leaves_out_the_plots_and_the_factors_of_clusters() {
         let mut clusters = clusters();
-        assert_eq!(clusters.sections("", true).map(|it| it.plots.len()), [2, 1]);
+        let sections = clusters.sections("", true);
+        assert_eq!(sections.map(|section| section.plots.len()), [2, 1]);
 
         clusters.0.push(cluster(Shape::separate(3), [400.0; 3]));
         let [throughput, costs] = clusters.sections("", true);
