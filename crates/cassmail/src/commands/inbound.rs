@@ -140,13 +140,13 @@ async fn warn_of_new_block(client: &Client, scope: Scope<'_>, sender: &str) {
     }
 }
 
-/// Warns of the entries of a domain and its accounts that block senders of this server. When the
-/// domain loses an alias, an entry that guarded this name against strangers becomes such an entry.
-pub(crate) async fn warn_of_blocks_in(client: &Client, domain: &str) {
-    let entries = read_entries(client, Scope::Domain(domain), EntriesQuery::default()).await;
-    for entry in entries.iter().flatten() {
-        warn_of_local_senders(entry);
-    }
+/// When a domain loses an alias, an entry that guarded this name against strangers begins to block
+/// senders of this server. To find such entries, all accounts of the domain would have to be read.
+pub(crate) fn warn_of_removed_alias(alias: &str) {
+    print::remark(format!(
+        "if you have blocked {alias} against forgers, remove that entry: it now also blocks the \
+         accounts of related domains on this server; \"cassmail inbound list\" warns of it"
+    ));
 }
 
 fn warn_of_local_senders(entry: &EntryInfo) {

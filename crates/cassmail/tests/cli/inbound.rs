@@ -293,6 +293,12 @@ fn removing_a_former_name_warns_of_the_entries_that_have_guarded_it() {
     let removal = typed(&server, "domain remove here.example");
 
     removal.done();
+    assert!(
+        removal.stderr.contains("cassmail inbound list"),
+        "{removal:?}"
+    );
+
+    let listing = typed(&server, "inbound list");
     let warning = "the entry here.example for bob@new.example also blocks accounts";
-    assert!(removal.stderr.contains(warning), "{removal:?}");
+    assert!(listing.stderr.contains(warning), "{listing:?}");
 }

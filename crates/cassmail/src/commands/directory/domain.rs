@@ -107,8 +107,8 @@ async fn remove_domain(client: &Client, name: &str, with_accounts: bool, yes: bo
         if domain.mta_sts.is_some() {
             mta_sts::warn_of_removal(name);
         }
-        if let Some(owner) = &domain.alias_of {
-            inbound::warn_of_blocks_in(client, owner).await;
+        if domain.alias_of.is_some() {
+            inbound::warn_of_removed_alias(name);
         }
     }
     Ok(())
