@@ -54,6 +54,14 @@ pub(super) struct Reply<T> {
     pub(super) after: Duration,
 }
 
+/// The way of a write to one replica.
+struct Arrival {
+    /// The time on the way, which the acknowledgement takes again.
+    latency: Duration,
+    /// The time in the queue of a link.
+    queued: Duration,
+}
+
 impl<T> Reply<T> {
     /// The reply to a request that no replica is asked about.
     pub(super) fn refused(refusal: Refusal) -> Self {
@@ -147,28 +155,31 @@ impl State {
         let replicas = self.ring.replicas(mutation.key.token);
         let coordinator = self.coordinator(route, replicas)?;
         let quorums = self.quorums(route, coordinator, replicas)?;
+
         let mut acknowledgements = Vec::new();
-        // A write crosses each link once; a replica forwards it within its data center.
-        let mut crossings = BTreeMap::new();
-        for replica in replicas {
-            let direction = Direction {
-                from: self.layout.data_center_of(coordinator),
-                to: self.layout.data_center_of(replica),
+        for data_center in 0..self.layout.data_centers {
+            let targets = replicas & self.layout.nodes_of(data_center);
+            let arrivals = if data_center == route.data_center {
+                self.send_directly(coordinator, targets)
+            } else {
+                self.send_through_replica(coordinator, targets, mutation)
+                    .unwrap_or_default()
             };
-            let way = self
-                .write_latency(coordinator, replica)
-                .and_then(|latency| {
-                    let cross = || self.cross_link(direction, mutation);
-                    Some(latency).zip(*crossings.entry(direction).or_insert_with(cross))
-                });
-            match way {
-                Some((latency, queued)) => {
-                    self.deliver(replica, mutation, route.delay() + queued + latency);
-                    acknowledgements.push((queued + latency * 2, replica));
-                }
-                None => self.hint(coordinator, replica, mutation),
+
+            for replica in targets {
+                let Some(arrival) = arrivals.get(&replica) else {
+                    self.hint(coordinator, replica, mutation);
+                    continue;
+                };
+                self.deliver(
+                    replica,
+                    mutation,
+                    route.delay() + arrival.queued + arrival.latency,
+                );
+                acknowledgements.push((arrival.queued + arrival.latency * 2, replica));
             }
         }
+
         acknowledgements.sort_unstable();
         let mut acknowledged = NodeSet::default();
         let enough = acknowledgements.iter().find(|(_, replica)| {
@@ -185,10 +196,45 @@ impl State {
         }
     }
 
+    /// Sends a write to each of these replicas; returns those that get it.
+    fn send_directly(&mut self, sender: usize, replicas: NodeSet) -> BTreeMap<usize, Arrival> {
+        let arrival = |replica| {
+            let latency = self.write_latency(sender, replica)?;
+            let queued = Duration::ZERO;
+            Some((replica, Arrival { latency, queued }))
+        };
+        replicas.filter_map(arrival).collect()
+    }
+
+    /// Sends a write to one replica of another data center, which forwards it to the others
+    /// (`StorageProxy.sendMessagesToNonlocalDC`). `None` if that replica does not get it.
+    fn send_through_replica(
+        &mut self,
+        coordinator: usize,
+        replicas: NodeSet,
+        mutation: &Mutation,
+    ) -> Option<BTreeMap<usize, Arrival>> {
+        let alive = replicas & self.network.believed(coordinator);
+        let forwarder = alive.choose(&mut self.random)?;
+        let direction = Direction {
+            from: self.layout.data_center_of(coordinator),
+            to: self.layout.data_center_of(forwarder),
+        };
+        let latency = self.write_latency(coordinator, forwarder)?;
+        let queued = self.cross_link(direction, mutation)?;
+
+        let mut arrivals = self.send_directly(forwarder, alive - NodeSet::of(forwarder));
+        for arrival in arrivals.values_mut() {
+            arrival.latency += latency;
+            arrival.queued = queued;
+        }
+        arrivals.insert(forwarder, Arrival { latency, queued });
+        Some(arrivals)
+    }
+
     /// How long the rate of the link holds a write up; `None` if it expires meanwhile.
     fn cross_link(&mut self, direction: Direction, mutation: &Mutation) -> Option<Duration> {
-        let Direction { from, to } = direction;
-        let Some(rate) = self.network.link.rate.filter(|_| from != to) else {
+        let Some(rate) = self.network.link.rate else {
             return Some(Duration::ZERO);
         };
         let bytes = u32::try_from(Volume::of_write(mutation).bytes).unwrap_or(u32::MAX);

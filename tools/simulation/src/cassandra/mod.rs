@@ -18,6 +18,7 @@
 //! | nodes that are down, slow or cut off, and believed alive for a while | `network.rs` |
 //! | distance and rate between data centers | `link.rs` |
 //! | `Unavailable`, timeouts, writes that arrive after their timeout | `coordinator.rs` |
+//! | the one replica that forwards a write within another data center | `coordinator.rs` |
 //! | hints: their window, expiry, and loss with the coordinator | `state.rs` |
 //! | requests of one client that are lost, late or refused | `fault.rs` |
 //! | counts of requests, rows and bytes | `meter.rs` |
