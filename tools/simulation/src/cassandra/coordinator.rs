@@ -131,9 +131,13 @@ impl State {
         let nodes = self.network.coordinators(route.data_center, self.now);
         let node = (nodes & replicas).choose(&mut self.random);
         let node = node.or_else(|| nodes.choose(&mut self.random));
-        match node.ok_or(Refusal::NoNode)? {
-            node if self.network.state(node) == NodeState::Down => Err(Refusal::NoAnswer),
-            node => Ok(node),
+        let node = node.ok_or(Refusal::NoNode)?;
+
+        let needs_peers_for_roles = self.has_logins && self.layout.nodes > 1;
+        match self.network.state(node) {
+            NodeState::Down => Err(Refusal::NoAnswer),
+            NodeState::CutOff if needs_peers_for_roles => Err(Refusal::UnreadableRoles),
+            _ => Ok(node),
         }
     }
 

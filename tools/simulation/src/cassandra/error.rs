@@ -10,6 +10,8 @@ pub(super) enum Refusal {
     NoNode,
     /// The coordinator believes that too few replicas are alive.
     Unavailable,
+    /// The coordinator has lost its peers, so it cannot read the permissions of the client.
+    UnreadableRoles,
     Overloaded,
     /// Too few replicas have acknowledged a write in time.
     WriteTimeout,
@@ -41,7 +43,7 @@ pub enum Outcome {
 impl Refusal {
     pub(super) fn outcome(self) -> Outcome {
         match self {
-            Self::NoNode | Self::Unavailable => Outcome::Unavailable,
+            Self::NoNode | Self::Unavailable | Self::UnreadableRoles => Outcome::Unavailable,
             Self::Overloaded => Outcome::Overloaded,
             Self::WriteTimeout | Self::ReadTimeout | Self::NoAnswer | Self::ServerError => {
                 Outcome::TimedOut
@@ -57,6 +59,7 @@ impl Refusal {
             Self::NoNode => return ExecutionError::EmptyPlan,
             Self::NoAnswer => return ExecutionError::RequestTimeout(profile.timeout()),
             Self::Overloaded => DbError::Overloaded,
+            Self::UnreadableRoles => DbError::Unauthorized,
             Self::ServerError => DbError::ServerError,
             Self::Invalid(_) => DbError::Invalid,
             Self::Unavailable => DbError::Unavailable {
@@ -86,6 +89,7 @@ impl Refusal {
         };
         let text = match self {
             Self::Invalid(why) => why.to_owned(),
+            Self::UnreadableRoles => "Unable to perform authorization of permissions".to_owned(),
             _ => format!("{self:?}"),
         };
         ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, text))

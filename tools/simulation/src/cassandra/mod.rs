@@ -19,6 +19,7 @@
 //! | distance and rate between data centers | `link.rs` |
 //! | `Unavailable`, timeouts, writes that arrive after their timeout | `coordinator.rs` |
 //! | the one replica that forwards a write within another data center | `coordinator.rs` |
+//! | a coordinator that answers, but cannot read the roles | `coordinator.rs` |
 //! | hints: their window, expiry, and loss with the coordinator | `state.rs` |
 //! | requests of one client that are lost, late or refused | `fault.rs` |
 //! | counts of requests, rows and bytes | `meter.rs` |
@@ -214,6 +215,11 @@ impl Cluster {
     /// Sets whether coordinators keep hints from now on; they do by default.
     pub fn set_hints(&self, has_hints: bool) {
         self.state().has_hints = has_hints;
+    }
+
+    /// Sets whether clients have a role, which each coordinator has to read from its peers.
+    pub fn set_logins(&self, has_logins: bool) {
+        self.state().has_logins = has_logins;
     }
 
     /// Cuts pages short at this number of rows, so that small results have several pages, too.

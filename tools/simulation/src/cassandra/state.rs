@@ -95,6 +95,7 @@ pub(super) struct State {
     pub(super) meter: Option<Meter>,
     pub(super) clients: usize,
     pub(super) has_hints: bool,
+    pub(super) has_logins: bool,
     pub(super) max_page_size: usize,
     /// By coordinator.
     hints: Vec<Vec<Hint>>,
@@ -120,6 +121,7 @@ impl State {
             meter: None,
             clients: 0,
             has_hints: true,
+            has_logins: false,
             max_page_size: usize::MAX,
             hints: layout.all_nodes().map(|_| Vec::new()).collect(),
             events: BTreeMap::new(),
