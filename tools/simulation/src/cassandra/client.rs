@@ -174,12 +174,15 @@ impl Connection for Client {
     }
 
     fn data_centers(&self) -> BTreeSet<String> {
-        let centers = 0..self.cluster.layout().data_centers;
-        centers.map(Cluster::data_center_name).collect()
+        (0..self.cluster.layout().data_centers)
+            .filter(|center| self.cluster.replicas(*center) > 0)
+            .map(Cluster::data_center_name)
+            .collect()
     }
 
     fn has_other_centers(&self) -> bool {
-        self.cluster.layout().data_centers > 1
+        let factors = &self.cluster.state().factors;
+        factors.iter().filter(|factor| **factor > 0).count() > 1
     }
 
     /// A client has a connection to each node that runs and is on its side of a cut.
@@ -190,7 +193,7 @@ impl Connection for Client {
             let is_up = |node| is_near && state.network.state(node) != NodeState::Down;
             let nodes = layout.nodes_of(center);
             let seen = DataCenter {
-                replicas: Some(layout.replicas),
+                replicas: Some(state.factors[center]),
                 nodes: nodes
                     .map(|node| (format!("node {node}"), is_up(node)))
                     .collect(),

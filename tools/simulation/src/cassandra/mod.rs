@@ -15,6 +15,7 @@
 //! | read repair of the selected columns; WRITETIME, TTL, token | `scan.rs` |
 //! | replicas that differ, compaction, repair | `storage.rs` |
 //! | data centers with more nodes than replicas; consistency levels | `ring.rs` |
+//! | changes of the replication, with replicas that join empty | `state.rs` |
 //! | nodes that are down, slow or cut off, and believed alive for a while | `network.rs` |
 //! | distance and rate between data centers | `link.rs` |
 //! | `Unavailable`, timeouts, writes that arrive after their timeout | `coordinator.rs` |
@@ -27,11 +28,11 @@
 //! It also has the guardrails of the manual for the size of a value, for timestamps in the future
 //! and for tombstones in a read.
 //!
-//! Left out: changes of the ring and the schema, racks, logins, the driver's pools and its second
-//! attempt at a slow read, wrong clocks and lost disks of Cassandra nodes, a periodic commit log,
-//! links that fail in one direction only, a failed read that has repaired some rows, and all limits
-//! of throughput but that of writes on a link, which hints and repairs pass for free. The nodes
-//! always answer the question whether their disks are full.
+//! Left out: nodes that join or leave, nodes that differ in their schema, racks, the driver's pools
+//! and its second attempt at a slow read, wrong clocks and lost disks of Cassandra nodes, a
+//! periodic commit log, links that fail in one direction only, a failed read that has repaired some
+//! rows, and all limits of throughput but that of writes on a link, which hints and repairs pass
+//! for free. The nodes always answer questions about their disks and the schema.
 //!
 //! Tests keep it honest. `tests/cluster` sends the same random statements to the model and to a
 //! real node, and checks facts about replicas on both. `tests/model` runs the contract of a store
@@ -169,6 +170,26 @@ impl Cluster {
             data_center,
             clock,
         }
+    }
+
+    /// The replication factor of a data center.
+    pub fn replicas(&self, data_center: usize) -> usize {
+        self.state().factors[data_center]
+    }
+
+    /// Runs `ALTER KEYSPACE`. New replicas are empty.
+    pub fn set_replicas(&self, data_center: usize, replicas: usize) {
+        self.state().alter_keyspace(data_center, replicas);
+    }
+
+    /// Does what the manual asks for after [`Self::set_replicas`]. Returns false if the repair
+    /// fails, since some nodes do not reach each other.
+    pub fn complete_replicas(&self) -> bool {
+        let mut state = self.state();
+        let factors = state.factors.clone();
+        state.place_replicas(&factors);
+        state.repair();
+        state.network.are_connected(self.layout().all_nodes())
     }
 
     /// Changes the condition of a node. Each other node learns of it 1 to 30 seconds later.

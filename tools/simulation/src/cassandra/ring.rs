@@ -16,7 +16,7 @@ pub struct Layout {
     pub data_centers: usize,
     /// Number of nodes in each data center; at most 63 in all.
     pub nodes: usize,
-    /// Replication factor in each data center.
+    /// Replication factor in each data center, until it is changed.
     pub replicas: usize,
 }
 
@@ -60,7 +60,11 @@ impl Layout {
             Consistency::LocalOne => vec![quorum(within(data_center), 1)],
             Consistency::LocalQuorum => vec![majority(within(data_center))],
             Consistency::Quorum => vec![majority(replicas)],
-            Consistency::EachQuorum => (0..self.data_centers).map(within).map(majority).collect(),
+            Consistency::EachQuorum => (0..self.data_centers)
+                .map(within)
+                .filter(|among| !among.is_empty())
+                .map(majority)
+                .collect(),
             Consistency::All => vec![quorum(replicas, replicas.len())],
             _ => panic!("the model does not support the consistency level {consistency}"),
         }
@@ -155,39 +159,57 @@ impl Sub for NodeSet {
     }
 }
 
-/// The ranges of tokens, each with its last token and its replicas.
-pub(super) struct Ring(Vec<(i64, NodeSet)>);
+pub(super) struct Ring {
+    layout: Layout,
+    /// The tokens in their order, each with its node.
+    tokens: Vec<(i64, usize)>,
+    /// The ranges of tokens, each with its last token and its replicas.
+    ranges: Vec<(i64, NodeSet)>,
+}
 
 impl Ring {
-    /// As `NetworkTopologyStrategy` without racks: the next nodes of each data center, clockwise.
     pub(super) fn new(layout: Layout, random: &mut Random) -> Self {
         let owners = layout.all_nodes().flat_map(|node| [node; TOKENS_PER_NODE]);
         let mut tokens: Vec<_> = owners
             .map(|node| (random.next().cast_signed(), node))
             .collect();
         tokens.sort_unstable();
+
+        let mut ring = Self {
+            layout,
+            tokens,
+            ranges: Vec::new(),
+        };
+        ring.place_replicas(&vec![layout.replicas; layout.data_centers]);
+        ring
+    }
+
+    /// As `NetworkTopologyStrategy` without racks: the next nodes of each data center, clockwise.
+    /// `factors` has the replication factor of each data center.
+    pub(super) fn place_replicas(&mut self, factors: &[usize]) {
         let range = |start: usize| {
             let mut replicas = NodeSet::default();
-            for &(_, node) in tokens[start..].iter().chain(&tokens) {
-                let neighbors = replicas & layout.nodes_of(layout.data_center_of(node));
-                if neighbors.len() < layout.replicas {
+            for &(_, node) in self.tokens[start..].iter().chain(&self.tokens) {
+                let data_center = self.layout.data_center_of(node);
+                let neighbors = replicas & self.layout.nodes_of(data_center);
+                if neighbors.len() < factors[data_center] {
                     replicas = replicas | NodeSet::of(node);
                 }
             }
-            (tokens[start].0, replicas)
+            (self.tokens[start].0, replicas)
         };
-        let mut ranges: Vec<_> = (0..tokens.len()).map(range).collect();
+
+        self.ranges = (0..self.tokens.len()).map(range).collect();
         // The first range begins after the last token.
-        ranges.push((i64::MAX, ranges[0].1));
-        Self(ranges)
+        self.ranges.push((i64::MAX, self.ranges[0].1));
     }
 
     fn range_of(&self, token: i64) -> usize {
-        self.0.partition_point(|(last, _)| *last < token)
+        self.ranges.partition_point(|(last, _)| *last < token)
     }
 
     pub(super) fn replicas(&self, token: i64) -> NodeSet {
-        self.0[self.range_of(token)].1
+        self.ranges[self.range_of(token)].1
     }
 
     /// The replicas of each range that has one of these tokens.
@@ -196,6 +218,6 @@ impl Ring {
         tokens: &RangeInclusive<i64>,
     ) -> impl Iterator<Item = NodeSet> {
         let ranges = self.range_of(*tokens.start())..=self.range_of(*tokens.end());
-        ranges.map(|range| self.0[range].1)
+        ranges.map(|range| self.ranges[range].1)
     }
 }

@@ -41,6 +41,10 @@ const COMPACTION_INTERVAL: Range<Duration> = Duration::from_mins(1)..Duration::f
 /// The manual asks for a repair each week.
 const REPAIR_INTERVAL: Duration = Duration::from_hours(7 * 24);
 
+/// Coordinators follow a new replication this long after clients can read it. Real ones follow at
+/// once, so in these seconds no client can protect an operator who adds two replicas together.
+const REPLICATION_DELAY: Duration = Duration::from_secs(3);
+
 /// How often rare things have happened.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
@@ -63,6 +67,8 @@ enum Event {
     Gossip(usize),
     Compaction,
     Repair,
+    /// Coordinators begin to use these replication factors.
+    Replication(Vec<usize>),
 }
 
 /// A write that a coordinator keeps for a replica that did not get it.
@@ -85,6 +91,8 @@ pub(super) struct State {
     pub(super) now: Moment,
     pub(super) random: Random,
     pub(super) ring: Ring,
+    /// The replication factor of each data center, as the schema has it.
+    pub(super) factors: Vec<usize>,
     pub(super) network: Network,
     pub(super) link_queues: LinkQueues,
     pub(super) storage: Storage,
@@ -111,6 +119,7 @@ impl State {
             layout,
             now,
             ring: Ring::new(layout, &mut random),
+            factors: vec![layout.replicas; layout.data_centers],
             random,
             network: Network::new(layout, now),
             link_queues: LinkQueues::default(),
@@ -158,8 +167,11 @@ impl State {
         match event {
             Event::Delivery(replica, mutation) => {
                 let replicas = self.ring.replicas(mutation.key.token);
-                self.storage.apply(&mutation, replicas, replica);
+                if replicas.contains(replica) {
+                    self.storage.apply(&mutation, replicas, replica);
+                }
             }
+            Event::Replication(factors) => self.place_replicas(&factors),
             Event::Gossip(node) => {
                 self.network.gossip(node, self.now);
                 self.replay_hints(node);
@@ -221,6 +233,16 @@ impl State {
     pub(super) fn repair(&mut self) {
         let can_repair = |replicas| self.network.are_connected(replicas);
         self.storage.repair(self.now.seconds(), can_repair);
+    }
+
+    pub(super) fn alter_keyspace(&mut self, data_center: usize, replicas: usize) {
+        self.factors[data_center] = replicas;
+        self.schedule(REPLICATION_DELAY, Event::Replication(self.factors.clone()));
+    }
+
+    pub(super) fn place_replicas(&mut self, factors: &[usize]) {
+        self.ring.place_replicas(factors);
+        self.storage.follow(&self.ring);
     }
 
     pub(super) fn set_node(&mut self, node: usize, state: NodeState) {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::key::{ClusteringKey, PartitionKey};
 use super::mutation::Mutation;
-use super::ring::{Layout, NodeSet};
+use super::ring::{Layout, NodeSet, Ring};
 use super::row::{self, Deletion, Row, Version};
 use super::schema::{TABLES, Table};
 
@@ -56,6 +56,14 @@ impl Versions {
     fn new(replicas: NodeSet) -> Self {
         let by_rank = vec![None; replicas.len()];
         Self { replicas, by_rank }
+    }
+
+    fn move_to(&mut self, replicas: NodeSet) {
+        let mut moved = Self::new(replicas);
+        for node in replicas & self.replicas {
+            moved.update(node, |_| self.of(node).clone());
+        }
+        *self = moved;
     }
 
     fn of(&self, node: usize) -> &Version {
@@ -199,6 +207,17 @@ impl Storage {
                     versions: Versions::new(replicas),
                 });
                 stored.versions.update(node, |own| row::merge(own, change));
+            }
+        }
+    }
+
+    /// Follows a change of the replication: new replicas are empty, and former ones are cleaned up.
+    pub(super) fn follow(&mut self, ring: &Ring) {
+        for (key, partition) in self.0.iter_mut().flatten() {
+            let replicas = ring.replicas(key.token);
+            partition.head.move_to(replicas);
+            for stored in partition.rows.values_mut() {
+                stored.versions.move_to(replicas);
             }
         }
     }
