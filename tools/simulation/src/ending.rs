@@ -3,7 +3,7 @@
 //! No process is restarted and no scrub runs before the queues are checked, since both would hide
 //! work that is stuck.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,16 +14,13 @@ use cassmail_store::queue::{Queue, QueueEntry};
 use cassmail_store::{Health, Store as _};
 use cassmail_store_cassandra::scrub::Heal;
 
-use crate::checker::{Phase, QueueListing, Verdict, require};
+use crate::checker::{MAX_RECOVERY_TIME, Phase, QueueListing, Verdict, require};
 use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
 use crate::work::settings::{Subject, observe};
 use crate::work::{MOVING_MAILBOX, queue, records, scrub, trash};
 use crate::world::{World, command_failed};
-
-/// The promise: after this time without faults, waiting mail has a sender again.
-const MAX_RECOVERY_TIME: Duration = Duration::from_mins(3);
 
 /// The silence after which another data center finishes the spool records of a dead node.
 const REMOTE_SWEEP_DELAY: Duration = Duration::from_mins(10);
@@ -46,6 +43,14 @@ const SECOND_SCRUB_DELAY: Duration = Duration::from_hours(3);
 
 /// The greatest difference between two wrong clocks.
 const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_hours(2);
+
+/// The age from which a scrub deletes a body without an owner, and the day after which it confirms
+/// that finding; each with a margin.
+const ORPHAN_AGE: Duration = Duration::from_hours(10 * 24);
+const CONFIRMATION_DELAY: Duration = Duration::from_hours(2 * 24);
+
+/// The time in which the servers find and purge expired trash.
+const PURGE_TIME: Duration = Duration::from_mins(6);
 
 /// Cassandra warns of a read that passes more tombstones.
 const MAX_TOMBSTONES: u64 = 1000;
@@ -72,6 +77,9 @@ pub(crate) fn check_recovery(world: &mut World, plan: &Plan) -> Verdict {
         world.run.cluster.repair();
         world.run.checker().mailboxes.phase = Phase::Repaired;
         check_trash(world, plan, &world.servers()[0])?;
+    }
+    if plan.checks_space {
+        check_space(world, plan)?;
     }
     let tombstones = world.run.cluster.counters().max_tombstones;
     require(
@@ -305,6 +313,55 @@ fn check_trash(world: &mut World, plan: &Plan, server: &Arc<Server>) -> Verdict 
             .check_kept(mailbox, since, &texts)?;
     }
     Ok(())
+}
+
+/// Removes all mail. When the trash has expired and scrubs have run, no text may be left.
+fn check_space(world: &mut World, plan: &Plan) -> Verdict {
+    // Mail that was never acknowledged may be on a single replica, where its owner cannot see it.
+    world.run.cluster.repair();
+    let server = world.servers().remove(0);
+    let moving = plan.has_imports().then_some(MOVING_MAILBOX);
+    for mailbox in world.run.mailboxes().iter().copied().chain(moving) {
+        world.call(&server, async move |server| {
+            poll(&server, mailbox, PollStyle::RemoveAll).await;
+            // The second copy of an imported message is removed by the next listing (ADR 32).
+            poll(&server, mailbox, PollStyle::Keep).await;
+        })?;
+    }
+    world.pass(MAX_GOSSIP_DELAY)?;
+
+    // Later rows are new mail: the postmaster is told of each long downtime.
+    let removed_rows = rows_of_mail(world);
+    let kept_for = Duration::from_hours(24) * u32::from(plan.settings.trash_days);
+    for wait in [
+        kept_for + ORPHAN_AGE,
+        CONFIRMATION_DELAY,
+        CONFIRMATION_DELAY,
+    ] {
+        world.suspend_all(wait);
+        world.pass(PURGE_TIME)?;
+        complete_scrub(world, Heal::Nothing)?;
+    }
+
+    let left = &rows_of_mail(world) & &removed_rows;
+    require(left.is_empty(), "removed mail leaves the store", || {
+        format!("{left:?}")
+    })
+}
+
+/// The table and the ID of each row with a part of a message.
+fn rows_of_mail(world: &World) -> BTreeSet<String> {
+    let rows_of = |table| {
+        let rows = world
+            .run
+            .cluster
+            .query(&format!("SELECT id FROM {table}"), &[]);
+        rows.into_iter().map(move |id| format!("{table} {id:?}"))
+    };
+    ["mbox", "mbox_trash", "mbox_body", "blob"]
+        .into_iter()
+        .flat_map(rows_of)
+        .collect()
 }
 
 fn check_settings(world: &mut World, plan: &Plan, server: &Arc<Server>) -> Verdict {

@@ -9,7 +9,7 @@ use cassmail_mail::UnixTime;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::cassandra::{Cluster, Outcome, Request};
-use crate::checker::{Checker, Verdict, Violation};
+use crate::checker::{Checker, Excuse, Verdict, Violation};
 use crate::ending;
 use crate::history::{Detail, History, HistoryLog};
 use crate::peers::{OldServer, RemoteServers};
@@ -104,6 +104,12 @@ impl Run {
         let true_time = Arc::clone(&timeline);
         let cluster = Cluster::new(random.next(), plan.layout, move || true_time.wall());
         cluster.set_hints(plan.has_hints);
+        cluster.set_logins(plan.has_logins);
+        if let Some(growth) = plan.growth {
+            cluster.set_replicas(growth.data_center, growth.initial_replicas);
+            cluster.complete_replicas();
+        }
+
         Arc::new(Self {
             history: Arc::new(History::new(Arc::clone(&timeline), detail)),
             timeline,
@@ -169,6 +175,11 @@ impl Run {
 
     pub(crate) fn checker(&self) -> MutexGuard<'_, Checker> {
         self.checker.lock()
+    }
+
+    /// Whether a fault gives this excuse to an operation that ends now.
+    pub(crate) fn is_excused(&self, excuse: Excuse, began_at: Duration) -> bool {
+        self.checker().outages.allow(excuse, began_at..=self.now())
     }
 
     /// Runs a check. If it fails, the run ends after this step.

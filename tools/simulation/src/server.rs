@@ -18,7 +18,7 @@ use cassmail_telemetry::Metrics;
 use tokio::sync::{Notify, RwLock};
 
 use crate::cassandra::Client;
-use crate::checker::Acknowledgement;
+use crate::checker::{Acknowledgement, Excuse};
 use crate::peers::{self, OldServerConnections};
 use crate::plan::Settings;
 use crate::process::ProcessId;
@@ -170,12 +170,13 @@ impl Server {
         let began_at = self.run().now();
         let reply = change.await;
         let has_fallen_back = self.store.acknowledged_without_all() > fallbacks;
+        let says_degraded = was_degraded || has_fallen_back || self.is_degraded();
         let acknowledgement = Acknowledgement {
             process: self.launch.id,
             data_center: self.launch.data_center,
             began_at,
             at: self.run().now(),
-            is_everywhere: !was_degraded && !has_fallen_back && !self.is_degraded(),
+            is_everywhere: !(says_degraded && self.run().is_excused(Excuse::Delay, began_at)),
         };
         (reply, acknowledgement)
     }

@@ -15,6 +15,8 @@ pub(crate) struct Listing {
     pub(crate) began_at: Duration,
     pub(crate) ended_at: Duration,
     pub(crate) unique_ids: Vec<String>,
+    /// Whether the last fault was so long ago that the rows of all spool records are written.
+    pub(crate) is_after_recovery: bool,
 }
 
 /// How much of the faults may still show.
@@ -87,8 +89,9 @@ impl Entry {
         else {
             return false;
         };
-        // Another data center may have written the delayed rows, perhaps alone.
-        let is_listed = !may_be_delayed || phase >= Phase::Healed;
+        // A sweep during a cut has written the delayed rows only in its own data center.
+        let is_swept = listing.is_after_recovery && listing.data_center == reply.data_center;
+        let is_listed = !may_be_delayed || is_swept || phase >= Phase::Healed;
         let is_kept = self.removal_begun_at.is_none_or(|at| at > listing.ended_at);
         is_listed && is_kept && listing.follows(&reply, phase)
     }
@@ -166,14 +169,6 @@ impl MailboxLedger {
             matches!(entry.acceptance, Acceptance::ToImport) && entry.unique_id.is_none()
         };
         entries.find_map(|(subject, entry)| is_missing(entry).then_some(subject.as_str()))
-    }
-
-    pub(crate) fn login_refused(&self, mailbox: &str, reply: &str) -> Verdict {
-        // A mailbox is closed until its first import has ended.
-        let is_excused = self.phase == Phase::Faults || mailbox == crate::work::MOVING_MAILBOX;
-        require(is_excused, "without faults, each login succeeds", || {
-            format!("{mailbox}: {reply}")
-        })
     }
 
     /// A client has fetched a whole message that is no report.

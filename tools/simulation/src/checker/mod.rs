@@ -7,19 +7,22 @@
 mod accounts;
 mod disturbances;
 mod mailboxes;
+mod outages;
 mod outbound;
 mod precedence;
 mod records;
 pub(crate) mod settings;
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::process::ProcessId;
-use crate::work::DOMAIN;
+use crate::work::{DOMAIN, MOVING_MAILBOX};
 pub(crate) use accounts::{NameChange, NamedAccount};
 pub(crate) use disturbances::Disturbances;
 pub(crate) use mailboxes::{Listing, MailboxLedger, Phase};
+pub(crate) use outages::{Excuse, MAX_RECOVERY_TIME, Outages};
 pub(crate) use outbound::{OutboundLedger, QueueListing, Transfer};
 pub(crate) use precedence::{Command, Fate};
 pub(crate) use records::RecordLedger;
@@ -60,14 +63,15 @@ pub(crate) struct Acknowledgement {
     pub(crate) data_center: usize,
     pub(crate) began_at: Duration,
     pub(crate) at: Duration,
-    /// False if the server was degraded: then only its own data center has to show the change,
-    /// until the others are healed.
+    /// False if the server was degraded, and a fault explains that. Then only its own data center
+    /// has to show the change, until the others are healed.
     pub(crate) is_everywhere: bool,
 }
 
 /// All that was promised in a run.
 pub(crate) struct Checker {
     pub(crate) disturbances: Disturbances,
+    pub(crate) outages: Outages,
     pub(crate) mailboxes: MailboxLedger,
     pub(crate) outbound: OutboundLedger,
     pub(crate) accounts: Vec<NamedAccount>,
@@ -79,6 +83,7 @@ impl Checker {
     pub(crate) fn new(take_over_after: Duration) -> Self {
         Self {
             disturbances: Disturbances::new(take_over_after),
+            outages: Outages::default(),
             mailboxes: MailboxLedger::default(),
             outbound: OutboundLedger::default(),
             accounts: Vec::new(),
@@ -131,6 +136,47 @@ impl Checker {
     pub(crate) fn not_stored(&mut self, message: &Message, recipients: &[String]) -> Verdict {
         let mut local = recipients.iter().filter(|recipient| is_local(recipient));
         local.try_for_each(|mailbox| self.mailboxes.not_stored(mailbox, &message.subject))
+    }
+
+    /// Another server has got this refusal in a session with mail for existing mailboxes.
+    pub(crate) fn mail_refused(&self, reply: &str, session: RangeInclusive<Duration>) -> Verdict {
+        let detail = || reply.trim_end().to_owned();
+        require(
+            reply.starts_with('4'),
+            "mail for an existing account never bounces",
+            detail,
+        )?;
+
+        let is_excused = self.outages.allow(Excuse::Deferral, session);
+        require(is_excused, "with all quorums, mail is accepted", detail)
+    }
+
+    /// The owner of a mailbox has got this refusal for the right password.
+    pub(crate) fn login_refused(
+        &self,
+        mailbox: &str,
+        reply: &str,
+        session: RangeInclusive<Duration>,
+    ) -> Verdict {
+        // A mailbox is closed until its first import has ended.
+        if mailbox == MOVING_MAILBOX {
+            return Ok(());
+        }
+
+        let detail = || format!("{mailbox}: {reply}");
+        require(
+            !reply.contains("[AUTH]"),
+            "the right password is never called wrong",
+            detail,
+        )?;
+
+        let is_excused =
+            self.mailboxes.phase == Phase::Faults && self.outages.allow(Excuse::Failure, session);
+        require(
+            is_excused,
+            "with a local quorum, each login succeeds",
+            detail,
+        )
     }
 
     /// A client has got this reply to RETR.

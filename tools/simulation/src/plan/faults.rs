@@ -103,6 +103,10 @@ pub(crate) enum FaultKind {
         state: NodeState,
         lasting: Duration,
     },
+    /// `ALTER KEYSPACE` gives a data center this many replicas.
+    SetReplicas { data_center: usize, replicas: usize },
+    /// The operator repairs the keyspace, and says so if that succeeds.
+    CompleteReplicas,
     /// The data center of the machine is cut off from the others.
     Cut { lasting: Duration },
     /// The links between data centers are long and thin.

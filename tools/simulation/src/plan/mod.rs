@@ -4,6 +4,7 @@
 //! fault would often undo what another has prepared.
 
 mod faults;
+mod growth;
 
 use std::fmt;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use crate::process::machine_name;
 use crate::random::Random;
 use crate::work::{Job, JobKind, settings};
 pub(crate) use faults::{FaultKind, PlannedFault, RequestScope, Trigger};
+pub(crate) use growth::Growth;
 
 /// How long a rush of mail lasts.
 const RUSH_DURATION: Duration = Duration::from_mins(6);
@@ -54,17 +56,25 @@ pub(crate) struct Settings {
 
 /// Everything about a run that is decided before it begins.
 #[derive(Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent choices of a seed"
+)]
 pub(crate) struct Plan {
     pub(crate) length: Length,
     /// How long work and faults continue, without the time in which all machines are suspended.
     pub(crate) duration: Duration,
     pub(crate) layout: Layout,
+    pub(crate) growth: Option<Growth>,
     pub(crate) has_hints: bool,
+    pub(crate) has_logins: bool,
     pub(crate) machines: Vec<MachinePlan>,
     pub(crate) settings: Settings,
     pub(crate) mailboxes: usize,
     /// Whether an administrator retries the queue at the end, instead of waiting for its schedule.
     pub(crate) retries_queue: bool,
+    /// Whether the run ends with the weeks in which the space of removed mail has to be freed.
+    pub(crate) checks_space: bool,
     /// Whether users poll in the first data center. Then mail stays in the others during a cut.
     pub(crate) polls_at_home: bool,
     /// In a run of hours: when a rush of mail ends some buckets, and a long fault begins.
@@ -92,7 +102,9 @@ impl Plan {
         let mut plan = Self {
             length,
             duration: Duration::from_mins(minutes as u64),
+            growth: None,
             has_hints: random.percent(60),
+            has_logins: random.clone().fork().percent(70),
             machines: machines(random, length, layout.data_centers),
             layout,
             settings: Settings {
@@ -104,6 +116,7 @@ impl Plan {
             },
             mailboxes: random.between(2, if length == Length::Hours { 2 } else { 4 }),
             retries_queue: length != Length::Minutes || random.percent(80),
+            checks_space: random.clone().fork().percent(15),
             polls_at_home: length == Length::Hours || random.percent(20),
             rush_at: (length == Length::Hours).then(|| random.up_to(RUSH_DURATION)),
             jobs: Vec::new(),
@@ -111,7 +124,14 @@ impl Plan {
         };
         plan.jobs = plan.draw_jobs(&mut random.fork());
         plan.faults = faults::draw(&plan, &mut random.fork());
-        plan.add_settings(&mut random.clone().fork());
+        plan.add_settings(&mut random.fork());
+        if length == Length::Minutes {
+            match random.below(10) {
+                0 | 1 => plan.add_growth(random),
+                2 if layout.replicas > 1 => plan.add_failed_node(random),
+                _ => {}
+            }
+        }
         plan
     }
 
@@ -156,7 +176,9 @@ impl Plan {
             length: Length::Minutes,
             duration: Duration::ZERO,
             layout: Layout::SINGLE,
+            growth: None,
             has_hints: true,
+            has_logins: false,
             machines: vec![machine; machines],
             settings: Settings {
                 take_over_after: Duration::from_hours(1),
@@ -167,6 +189,7 @@ impl Plan {
             },
             mailboxes: 0,
             retries_queue: false,
+            checks_space: false,
             polls_at_home: false,
             rush_at: None,
             jobs: Vec::new(),
@@ -285,6 +308,7 @@ impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let hints = if self.has_hints { "on" } else { "off" };
         writeln!(f, "{:?}, hints {hints}", self.layout)?;
+        writeln!(f, "logins: {}, growth: {:?}", self.has_logins, self.growth)?;
         writeln!(f, "{:?}", self.settings)?;
         for (number, machine) in self.machines.iter().enumerate() {
             let (name, data_center) = (machine_name(number), machine.data_center + 1);

@@ -23,9 +23,9 @@ const SMALL_BODY_SIZE: usize = 100;
 const LARGE_BODY_SIZE: usize = 46_000;
 const HUGE_BODY_SIZE: usize = 280_000;
 
-/// Another server delivers a message to one or two mailboxes.
+/// Another server delivers a message to one or more mailboxes.
 pub(super) async fn deliver(server: &Server, random: &mut Random) {
-    let count = random.between(1, 2);
+    let count = random.weighted(&[(3, 1), (2, 2), (1, server.run().mailboxes().len())]);
     let mailboxes = some_mailboxes(server, count, random);
     let message = compose(server.run(), any_size(random), random);
     Box::pin(send(server, None, mailboxes, &message)).await;
@@ -104,6 +104,14 @@ fn compose(run: &Run, size: usize, random: &mut Random) -> Message {
 /// Sends a message as a user, or without one as another server.
 async fn send(server: &Server, user: Option<&str>, recipients: Vec<String>, message: &Message) {
     let (run, subject) = (server.run(), &message.subject);
+    let began_at = run.now();
+    // A user's mail can also be refused for its other recipients, or for a limit.
+    let check_reply = |reply: &str| {
+        if user.is_none() && !reply.starts_with("250") {
+            run.check(|checker| checker.mail_refused(reply, began_at..=run.now()));
+        }
+    };
+
     let mut dialogue = connect(server, user).await;
     let sender = user.unwrap_or("sender@far.example");
     let mut reply = dialogue.say(&format!("MAIL FROM:<{sender}>")).await;
@@ -111,6 +119,7 @@ async fn send(server: &Server, user: Option<&str>, recipients: Vec<String>, mess
     if reply.starts_with("250") {
         for recipient in recipients {
             reply = dialogue.say(&format!("RCPT TO:<{recipient}>")).await;
+            check_reply(&reply);
             accepted.extend(reply.starts_with("250").then_some(recipient));
         }
     }
@@ -140,6 +149,7 @@ async fn send(server: &Server, user: Option<&str>, recipients: Vec<String>, mess
     }
     run.history
         .note(format_args!("answers to {subject}: {}", reply.trim_end()));
+    check_reply(&reply);
     dialogue.say("QUIT").await;
 }
 

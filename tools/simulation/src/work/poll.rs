@@ -7,7 +7,7 @@ use cassmail_service::Pop3Handler;
 
 use super::PASSWORD;
 use super::dialogue::{Dialogue, peer};
-use crate::checker::Listing;
+use crate::checker::{Excuse, Listing};
 use crate::random::Random;
 use crate::server::Server;
 
@@ -65,7 +65,8 @@ pub(crate) async fn poll(server: &Server, mailbox: &'static str, style: PollStyl
         Ok(dialogue) => dialogue,
         Err(reply) => {
             run.history.note(format_args!("refuses {mailbox}: {reply}"));
-            return run.check(|checker| checker.mailboxes.login_refused(mailbox, &reply));
+            return run
+                .check(|checker| checker.login_refused(mailbox, &reply, began_at..=run.now()));
         }
     };
     let listed = dialogue.say("UIDL").await;
@@ -79,6 +80,7 @@ pub(crate) async fn poll(server: &Server, mailbox: &'static str, style: PollStyl
         began_at,
         ended_at: run.now(),
         unique_ids: unique_ids.map(|(_, id)| id.to_owned()).collect(),
+        is_after_recovery: !run.is_excused(Excuse::Delay, began_at),
     };
     let mut unwanted = Vec::new();
     for (number, unique_id) in (1..).zip(&listing.unique_ids) {

@@ -28,7 +28,15 @@ impl World {
             .history
             .note(format_args!("FAULT {number} at {name}{moment}: {kind:?}"));
         let data_center = self.machines[machine].data_center;
+        self.excuse_fault(kind);
         match *kind {
+            FaultKind::SetReplicas {
+                data_center,
+                replicas,
+            } => self.set_replicas(data_center, replicas),
+            FaultKind::CompleteReplicas => self.complete_replicas(),
+            // The checker takes both sides of a cut to have replicas.
+            FaultKind::Cut { .. } if self.has_unused_data_center() => {}
             FaultKind::Kill { restart_after } => self.kill(machine, restart_after),
             FaultKind::Stop { restart_after } => self.stop(machine, restart_after),
             FaultKind::Pause { lasting } => self.pause(machine, lasting),
@@ -162,6 +170,10 @@ impl World {
 
     pub(crate) fn suspend_all(&mut self, lasting: Duration) {
         let period = self.run.now()..=self.run.now() + lasting;
+        self.run
+            .checker()
+            .outages
+            .suspended(self.run.now(), lasting);
         let disturbances = &mut self.run.checker().disturbances;
         disturbances.suspended(&period);
         for running in self

@@ -1,6 +1,8 @@
 //! The machines of a run, and the loop that decides what happens next: a timer, a job or a fault.
 
+mod excuses;
 mod faults;
+mod growth;
 mod machine;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,8 +13,8 @@ use std::time::Duration;
 use cassmail_mail::AccountId;
 use parking_lot::Mutex;
 
-use crate::checker::{Verdict, Violation, require};
-use crate::plan::{Plan, PlannedFault, Settings};
+use crate::checker::{Excuse, Verdict, Violation, require};
+use crate::plan::{Growth, Plan, PlannedFault, Settings};
 use crate::run::Run;
 use crate::server::Server;
 use crate::work::{Job, accounts, settings};
@@ -37,6 +39,7 @@ pub(crate) struct World {
     pub(crate) run: Arc<Run>,
     pub(crate) machines: Vec<Machine>,
     settings: Settings,
+    growth: Option<Growth>,
     /// Actions by their time, then by the order of their planning. Their times do not count
     /// suspensions of all machines.
     agenda: BTreeMap<(Duration, usize), Action>,
@@ -62,6 +65,7 @@ impl World {
                 .map(|(number, &plan)| Machine::new(number, plan))
                 .collect(),
             settings: plan.settings,
+            growth: plan.growth,
             agenda: BTreeMap::new(),
             planned_actions: 0,
             suspended: Duration::ZERO,
@@ -109,6 +113,7 @@ impl World {
         self.run.history.note("calm: all faults end");
         self.armed.clear();
         self.run.cluster.calm();
+        self.run.checker().outages.end(self.run.now());
         self.run.checker().settings.cuts.end(None, self.run.now());
         for action in std::mem::take(&mut self.agenda).into_values() {
             if let Action::Recovery(recovery) = action {
@@ -122,6 +127,7 @@ impl World {
         {
             running.restart_after = running.restart_after.map(|_| Duration::ZERO);
         }
+        self.finish_growth()?;
         self.wait_for_servers()
     }
 
@@ -276,8 +282,21 @@ impl World {
         }
     }
 
-    /// Starts a process on a machine that has none.
+    /// Starts a process on a machine that has none, if its data center has replicas.
     pub(crate) fn start(&mut self, machine: usize) {
+        if self
+            .run
+            .cluster
+            .replicas(self.machines[machine].data_center)
+            == 0
+        {
+            return;
+        }
+        // A new process has to watch the others for a while before it finishes their work.
+        if !self.accounts.is_empty() {
+            self.excuse(Excuse::Delay, Duration::ZERO);
+        }
+
         if self.machines.iter().all(|it| it.running.is_none()) {
             let downtime = self.run.now().saturating_sub(self.last_end);
             self.longest_downtime = self.longest_downtime.max(downtime);
@@ -297,6 +316,7 @@ impl World {
             .history
             .note(format_args!("{} has ended", running.launch.id));
         self.last_end = self.run.now();
+        self.excuse(Excuse::Delay, Duration::ZERO);
         let server = running.progress.server.get();
         self.needs_scrub_to_heal |= server.is_some_and(|server| server.is_degraded());
         if let Some(delay) = running.restart_after {

@@ -8,9 +8,9 @@ use cassmail_service::AdministrationError;
 use cassmail_service::administration::administrators::AdminAccountsError;
 use cassmail_store::{ErrorKind, Reason, StoreError};
 
-use super::Subject;
+use super::{Setting, Subject};
 use crate::checker::settings::{Change, Values};
-use crate::checker::{Command, Fate};
+use crate::checker::{Command, Excuse, Fate, require};
 use crate::server::Server;
 use crate::work::outcome;
 
@@ -87,6 +87,15 @@ impl Change {
         run.history.note(format_args!(
             "{author}: {subject:?} {values:?}: {outcome} ({fate:?})"
         ));
+
+        // Names are given and taken only by all data centers together.
+        let is_setting =
+            !values.is_empty() && values.keys().all(|(setting, _)| *setting != Setting::Life);
+        let may_fail = !is_setting || run.is_excused(Excuse::Failure, reply.began_at);
+        run.check(|_| {
+            let rule = "with a local quorum, settings can be changed";
+            require(fate != Fate::Uncertain || may_fail, rule, || outcome)
+        });
 
         run.checker().settings.ended(number, command.clone());
         (result.ok(), command)
