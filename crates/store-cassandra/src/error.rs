@@ -47,7 +47,7 @@ impl Verdict {
         }
     }
 
-    fn of_attempt(error: &RequestAttemptError) -> Self {
+    pub(crate) fn of_attempt(error: &RequestAttemptError) -> Self {
         match error {
             RequestAttemptError::SerializationError(_)
             | RequestAttemptError::CqlRequestSerialization(_)

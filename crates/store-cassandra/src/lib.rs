@@ -10,6 +10,7 @@
 //! | where does the driver end, and the store begin? | `cluster/connection.rs` |
 //! | what does an error of the driver mean? | `error.rs` |
 //! | how long is a change repeated? | `cluster/write.rs` |
+//! | which node of Cassandra gets a request? | `cluster/routing.rs` |
 //! | what if too many requests come at once? | `cluster/request_limit.rs` |
 //! | does Cassandra answer in this data center? | `cluster/availability.rs` |
 //! | which node finishes the work of a dead one? | `cluster/dead_nodes.rs`, `mail/spool_sweep.rs` |
@@ -71,6 +72,7 @@ pub mod connection {
     pub use crate::cluster::driver::Driver;
     pub use crate::cluster::node_query::QueryError;
     pub use crate::cluster::profiles::ConsistencyProfile;
+    pub use crate::cluster::routing::Coordinators;
     pub use crate::rows::{BoundRow, Value};
     pub use crate::statements::Cql;
 

@@ -19,6 +19,7 @@ pub(crate) mod membership;
 pub(crate) mod node_query;
 pub(crate) mod profiles;
 mod request_limit;
+pub(crate) mod routing;
 pub(crate) mod session;
 pub(crate) mod slices;
 mod speculation;

@@ -11,12 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scylla::client::execution_profile::{ExecutionProfile, ExecutionProfileHandle};
-use scylla::policies::load_balancing::{DefaultPolicy, LoadBalancingPolicy};
+use scylla::policies::load_balancing::LoadBalancingPolicy;
 use scylla::policies::retry::FallthroughRetryPolicy;
 use scylla::policies::speculative_execution::SpeculativeExecutionPolicy;
 use scylla::statement::Consistency;
 
 use crate::Options;
+use crate::cluster::routing::RoutingPolicy;
 use crate::cluster::speculation::Speculation;
 
 /// The consistency level of a statement, by its purpose.
@@ -91,7 +92,7 @@ pub(crate) struct Profiles([ExecutionProfileHandle; ConsistencyProfile::ALL.len(
 
 impl Profiles {
     pub(super) fn new(options: &Options, speculation: Arc<Speculation>) -> Self {
-        let routes = routes(options);
+        let routes: Arc<dyn LoadBalancingPolicy> = Arc::new(RoutingPolicy::new(options));
         let speculation: Arc<dyn SpeculativeExecutionPolicy> = speculation;
         Self(ConsistencyProfile::ALL.map(|profile| {
             let speculation = profile.is_speculative().then(|| Arc::clone(&speculation));
@@ -109,16 +110,6 @@ impl Profiles {
     pub(crate) fn handle(&self, profile: ConsistencyProfile) -> ExecutionProfileHandle {
         self.0[profile as usize].clone()
     }
-}
-
-/// Never fails over to another data center: LOCAL_QUORUM would then mean the quorum of that one.
-fn routes(options: &Options) -> Arc<dyn LoadBalancingPolicy> {
-    let policy = DefaultPolicy::builder()
-        .token_aware(true)
-        .permit_dc_failover(false)
-        .enable_shuffling_replicas(true)
-        .prefer_datacenter(options.data_center.clone());
-    policy.build()
 }
 
 #[cfg(test)]

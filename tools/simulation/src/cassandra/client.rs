@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_mail::Clock;
 use cassmail_store_cassandra::connection::{
-    BoundRow, Connection, ConsistencyProfile, Cql, Page, Paging, QueryError,
+    BoundRow, Connection, ConsistencyProfile, Coordinators, Cql, Page, Paging, QueryError,
 };
 use cassmail_store_cassandra::{ClusterCondition, DataCenter, Options};
 use futures_util::future::{BoxFuture, ready};
@@ -31,6 +31,7 @@ pub struct Client {
     pub(super) id: usize,
     pub(super) data_center: usize,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) coordinators: Arc<Coordinators>,
 }
 
 /// A request that has just been sent, with what will come of it.
@@ -78,8 +79,18 @@ impl Client {
         self.cluster.state().faults.calm(self.id);
     }
 
-    fn route(&self, state: &mut State, profile: ConsistencyProfile, target: &Target) -> Route {
+    fn route(
+        &self,
+        state: &mut State,
+        profile: ConsistencyProfile,
+        target: &Target,
+        token: Option<i64>,
+    ) -> Route {
+        let plan = state.query_plan(self.data_center, token).into_iter();
         Route {
+            coordinator: self
+                .coordinators
+                .choose(plan, |node| *node as u128, self.clock.now()),
             data_center: self.data_center,
             consistency: profile.consistency(),
             failure: state.faults.strike(target, state.now, &mut state.random),
@@ -128,7 +139,27 @@ impl Client {
         self.clock.sleep(reply.after).await;
         // A clock that runs fast must not let the answer overtake the write.
         self.cluster.state().catch_up(answered_at);
-        reply.result.map_err(|refusal| refusal.into_error(profile))
+        let result = reply.result.map_err(|refusal| refusal.into_error(profile));
+        if let Some(node) = reply.coordinator {
+            self.note_answer(node, profile, result.as_ref().err());
+        }
+        result
+    }
+
+    /// Tells the routing what the driver would tell it: all but the end of its own time limit.
+    fn note_answer(
+        &self,
+        node: usize,
+        profile: ConsistencyProfile,
+        error: Option<&ExecutionError>,
+    ) {
+        let error = match error {
+            None => None,
+            Some(ExecutionError::LastAttemptError(error)) => Some(error),
+            Some(_) => return,
+        };
+        self.coordinators
+            .answered(node as u128, profile.consistency(), error, self.clock.now());
     }
 }
 
@@ -144,7 +175,7 @@ impl Connection for Client {
             let writes = writes.map(|(cql, values)| (&PREPARED[*cql as usize], &values[..]));
             let mutation = Mutation::new(&writes.collect::<Vec<_>>(), state.now)?;
             let target = self.target(&statements, &mutation.key_columns);
-            let route = self.route(state, profile, &target);
+            let route = self.route(state, profile, &target, Some(mutation.key.token));
             if let Some(meter) = &mut state.meter {
                 meter.count_write(statements[0], &mutation);
             }
@@ -164,7 +195,13 @@ impl Connection for Client {
             if matches!(paging, Paging::Page { .. }) {
                 query.page_size = query.page_size.min(state.max_page_size);
             }
-            let route = self.route(state, profile, &self.target(&[cql], &query.key_columns));
+            let token = query.key.as_ref().map(|key| key.token);
+            let route = self.route(
+                state,
+                profile,
+                &self.target(&[cql], &query.key_columns),
+                token,
+            );
             let reply = state.read(route, &query);
             if let Some(meter) = &mut state.meter {
                 meter.count_read(cql, &query, reply.result.as_ref().ok());

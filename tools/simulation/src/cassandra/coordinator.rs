@@ -43,6 +43,8 @@ const DROPPED_PERCENT: u8 = 50;
 #[derive(Clone, Copy)]
 pub(super) struct Route {
     pub(super) data_center: usize,
+    /// None if the client has no connection to any node.
+    pub(super) coordinator: Option<usize>,
     pub(super) consistency: Consistency,
     /// The fault that strikes it.
     pub(super) failure: Option<Failure>,
@@ -52,6 +54,7 @@ pub(super) struct Route {
 pub(super) struct Reply<T> {
     pub(super) result: Result<T, Refusal>,
     pub(super) after: Duration,
+    pub(super) coordinator: Option<usize>,
 }
 
 /// The way of a write to one replica.
@@ -68,6 +71,7 @@ impl<T> Reply<T> {
         Self {
             result: Err(refusal),
             after: ROUND_TRIP.end,
+            coordinator: None,
         }
     }
 }
@@ -117,21 +121,29 @@ impl State {
                 _ => result.map(|(answer, _)| answer),
             },
             after: waited.saturating_add(on_the_way),
+            coordinator: route.coordinator,
         }
     }
 
-    /// The driver prefers a replica, and stays in its data center.
-    fn coordinator(&mut self, route: Route, replicas: NodeSet) -> Result<usize, Refusal> {
+    /// The nodes that a driver would ask, in its order: first the replicas of the token.
+    pub(super) fn query_plan(&mut self, data_center: usize, token: Option<i64>) -> Vec<usize> {
+        let replicas = token
+            .map(|token| self.ring.replicas(token))
+            .unwrap_or_default();
+        let mut plan: Vec<_> = self.network.coordinators(data_center, self.now).collect();
+        plan.sort_by_cached_key(|node| (!replicas.contains(*node), self.random.next()));
+        plan
+    }
+
+    /// The coordinator of a request, if it gets the request and can serve it.
+    fn coordinator(&self, route: Route) -> Result<usize, Refusal> {
         match route.failure {
             Some(Failure::Lost) => return Err(Refusal::NoAnswer),
             Some(Failure::Unavailable) => return Err(Refusal::Unavailable),
             Some(Failure::Overloaded) => return Err(Refusal::Overloaded),
             Some(Failure::Late(_) | Failure::TimedOut | Failure::ServerError) | None => {}
         }
-        let nodes = self.network.coordinators(route.data_center, self.now);
-        let node = (nodes & replicas).choose(&mut self.random);
-        let node = node.or_else(|| nodes.choose(&mut self.random));
-        let node = node.ok_or(Refusal::NoNode)?;
+        let node = route.coordinator.ok_or(Refusal::NoNode)?;
 
         let needs_peers_for_roles = self.has_logins && self.layout.nodes > 1;
         match self.network.state(node) {
@@ -157,7 +169,7 @@ impl State {
     /// Returns how long the coordinator has waited for acknowledgements.
     fn send_write(&mut self, route: Route, mutation: &Arc<Mutation>) -> Result<Duration, Refusal> {
         let replicas = self.ring.replicas(mutation.key.token);
-        let coordinator = self.coordinator(route, replicas)?;
+        let coordinator = self.coordinator(route)?;
         let quorums = self.quorums(route, coordinator, replicas)?;
 
         let mut acknowledgements = Vec::new();
@@ -267,8 +279,7 @@ impl State {
         timeout: Duration,
     ) -> Result<(Page, Duration), Refusal> {
         let ranges: BTreeSet<_> = self.ring.replicas_in(&query.tokens).collect();
-        let preferred = query.key.as_ref().map(|key| self.ring.replicas(key.token));
-        let coordinator = self.coordinator(route, preferred.unwrap_or_default())?;
+        let coordinator = self.coordinator(route)?;
         let mut contacts = BTreeMap::new();
         let mut asked = NodeSet::default();
         for replicas in ranges {

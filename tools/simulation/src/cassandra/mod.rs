@@ -169,6 +169,7 @@ impl Cluster {
             id: state.clients - 1,
             data_center,
             clock,
+            coordinators: Arc::default(),
         }
     }
 
