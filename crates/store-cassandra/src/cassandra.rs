@@ -382,6 +382,13 @@ impl Store for Cassandra {
         if self.core.is_full() {
             return Health::Full;
         }
+        if self.core.session.breaker.is_minority() {
+            return Health::Degraded(format!(
+                "without {}, this side lacks a majority of the replicas, so it cannot accept, send \
+                 or remove mail; logins and changes of settings work",
+                self.core.absent_data_centers()
+            ));
+        }
         if self.core.membership.cannot_beat() {
             let how = "heartbeats cannot be written, so no mail is sent to other servers";
             return Health::Degraded(how.to_owned());

@@ -476,6 +476,26 @@ impl Cql {
         self == Self::ReadRefs
     }
 
+    /// Whether it writes a setting, or the audit record of its change.
+    pub(crate) fn is_setting(self) -> bool {
+        matches!(
+            self,
+            Self::PutAddress
+                | Self::PutName
+                | Self::DropName
+                | Self::PutDomain
+                | Self::PutProfile
+                | Self::PutProfileCopy
+                | Self::PutCredentials
+                | Self::PutCredentialsCopy
+                | Self::PutAdmin
+                | Self::PutWorker
+                | Self::PutMirror
+                | Self::PutItem
+                | Self::PutAudit
+        )
+    }
+
     /// Whether it reads a range of the ring, however much data that has.
     pub(crate) fn is_range(self) -> bool {
         matches!(self, Self::FirstRecords) || self.text().contains(" WHERE token(")

@@ -252,7 +252,7 @@ impl CqlSession {
     }
 
     /// Reads a page of `size` rows, or all rows if they must not be read in part.
-    async fn read_once(
+    pub(super) async fn read_once(
         &self,
         profile: ConsistencyProfile,
         (cql, size): (Cql, i32),

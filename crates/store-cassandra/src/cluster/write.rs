@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
+use scylla::response::PagingState;
 
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CqlChange, CqlSession, Deadline, backoff};
@@ -124,7 +125,7 @@ impl CqlSession {
         let done = self.try_once(request, attempts).await?;
         let outcome = match &done {
             _ if request.level != ConsistencyProfile::Write => return Ok(done),
-            Ok(Reach::Here) if self.data_centers().len() <= 2 => WriteOutcome::Local,
+            Ok(Reach::Here) if !self.needs_majority(request) => WriteOutcome::Local,
             Ok(_) => WriteOutcome::Acknowledged,
             Err(failed) if failed.failure.verdict() == Verdict::Late => WriteOutcome::TimedOut,
             Err(_) => return Ok(done),
@@ -179,33 +180,82 @@ impl CqlSession {
         Ok(done)
     }
 
-    /// Sends the same bytes without the data center that is away. With three or more, a majority of
-    /// all replicas and a quorum here must have it: more than one data center, and this one.
+    /// Sends the same bytes without the data center that is away.
     async fn fall_back(
         self: &Arc<Self>,
         request: &WriteRequest,
     ) -> StoreResult<Result<Reach, FailedAttempt>> {
-        let levels: &[ConsistencyProfile] = match self.data_centers().len() {
-            0..=2 => &[ConsistencyProfile::WriteLocal],
-            _ => &[ConsistencyProfile::Majority, ConsistencyProfile::WriteLocal],
-        };
-        for (before, &level) in levels.iter().enumerate() {
-            if before > 0 && self.is_chunk_here(request).await {
-                break;
-            }
-            if let Err(failure) = self.try_at(level, request).await? {
-                // If an earlier level has acknowledged the change, it has happened.
-                let may_have_happened = before > 0 || failure.verdict().may_have_happened();
-                return Ok(Err(FailedAttempt {
-                    failure,
-                    may_have_happened,
-                }));
-            }
+        let needs_majority = self.needs_majority(request);
+        if needs_majority && let Err(failed) = self.write_to_majority(request).await? {
+            return Ok(Err(failed));
         }
+
+        let is_here = needs_majority && self.is_chunk_here(request).await;
+        if !is_here
+            && let Err(failure) = self.try_at(ConsistencyProfile::WriteLocal, request).await?
+        {
+            let may_have_happened = needs_majority || failure.verdict().may_have_happened();
+            return Ok(Err(FailedAttempt {
+                failure,
+                may_have_happened,
+            }));
+        }
+
         let now = self.clock.wall().as_micros();
         self.breaker.acknowledged_here(now, &request.change);
         self.start_healing();
         Ok(Ok(Reach::Here))
+    }
+
+    /// With three or more data centers, mail needs a majority of all replicas, so that it outlives
+    /// the loss of this one. Settings do not: wherever logins are served, access can be taken away.
+    fn needs_majority(&self, request: &WriteRequest) -> bool {
+        let is_setting = request.change.iter().any(|(cql, _)| cql.is_setting());
+        !is_setting && self.data_centers().len() > 2
+    }
+
+    async fn write_to_majority(
+        self: &Arc<Self>,
+        request: &WriteRequest,
+    ) -> StoreResult<Result<(), FailedAttempt>> {
+        if let Err(failure) = self.check_local_quorum(request).await? {
+            return Ok(Err(FailedAttempt {
+                failure,
+                may_have_happened: false,
+            }));
+        }
+
+        let written = self.try_at(ConsistencyProfile::Majority, request).await?;
+        let is_refused = matches!(&written, Err(failure) if failure.verdict() == Verdict::TooFew);
+        self.breaker.set_minority(is_refused);
+        Ok(written.map_err(FailedAttempt::from))
+    }
+
+    /// Before a write that accepts a message, reads from its partition at a quorum here. If that is
+    /// the quorum that is missing, the other data centers would get a copy with each 451.
+    async fn check_local_quorum(
+        self: &Arc<Self>,
+        request: &WriteRequest,
+    ) -> StoreResult<Result<(), AttemptError>> {
+        const LEVEL: ConsistencyProfile = ConsistencyProfile::Read;
+        let read = request.change.iter().find_map(|(cql, row)| match cql {
+            Cql::PutRow => Some((Cql::ReadRow, row[..3].to_vec())),
+            Cql::PutSpool => Some((Cql::ReadSlot, row[..2].to_vec())),
+            Cql::PutQueued => Some((Cql::ReadQueued, row[..1].to_vec())),
+            _ => None,
+        });
+        let Some((cql, key)) = read else {
+            return Ok(Ok(()));
+        };
+
+        let send = move |session: Arc<Self>| async move {
+            session
+                .read_once(LEVEL, (cql, 1), &key, PagingState::start())
+                .await
+                .map(drop)
+        };
+        self.attempt(LEVEL, request.verb, request.deadline, send)
+            .await
     }
 
     /// Whether the change is a chunk that a quorum here has. A second write would cross all links

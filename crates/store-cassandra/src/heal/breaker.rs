@@ -12,6 +12,7 @@
 //! The breaker also opens when the link is full (`link/transfer.rs`). Then it closes only after
 //! several probes have shown that the link can carry the load (`probe.rs`).
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cassmail_mail::Moment;
@@ -59,6 +60,8 @@ pub(crate) enum Fallback {
 #[derive(Default)]
 pub(crate) struct Breaker {
     state: Mutex<State>,
+    /// Whether Cassandra has refused the last write to a majority of all replicas.
+    is_minority: AtomicBool,
 }
 
 struct State {
@@ -121,8 +124,17 @@ impl Breaker {
         self.with(|state| state.is_open || !state.queue.is_empty())
     }
 
+    pub(crate) fn is_minority(&self) -> bool {
+        self.is_minority.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_minority(&self, is_minority: bool) {
+        self.is_minority.store(is_minority, Ordering::Relaxed);
+    }
+
     /// A change was acknowledged everywhere.
     pub(crate) fn succeeded(&self) {
+        self.set_minority(false);
         self.with(|state| {
             state.failures = 0;
             state.since = None;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use cassmail_simulation::cassandra::{Layout, NodeState};
-use cassmail_store::{Health, Store as _};
+use cassmail_store::directory::AccountState;
+use cassmail_store::{Accounts as _, Health, Store as _};
 
 use crate::support::{TestCluster, TestServer};
 
@@ -11,6 +12,11 @@ const TWO_BY_THREE: Layout = Layout {
     data_centers: 2,
     nodes: 3,
     replicas: 3,
+};
+
+const THREE_BY_THREE: Layout = Layout {
+    data_centers: 3,
+    ..TWO_BY_THREE
 };
 
 /// After this time all nodes have noticed a change, and everything is healed.
@@ -64,11 +70,7 @@ async fn a_data_center_that_is_known_to_lack_a_quorum_counts_as_cut() {
 
 #[tokio::test]
 async fn of_three_data_centers_only_the_majority_acknowledges_mail() {
-    let layout = Layout {
-        data_centers: 3,
-        ..TWO_BY_THREE
-    };
-    let cluster = TestCluster::new(1, layout);
+    let cluster = TestCluster::new(1, THREE_BY_THREE);
     let (here, alone) = (cluster.server(0).await, cluster.server(2).await);
     let bob = here.account("bob").await;
     cluster.model.cut(2);
@@ -77,4 +79,64 @@ async fn of_three_data_centers_only_the_majority_acknowledges_mail() {
     let id = here.deliver(&[bob], 100).await;
     assert_eq!(here.list(bob).await.expect("a listing"), [id]);
     assert!(alone.try_deliver(alone.mint(), &[bob], 100).await.is_err());
+}
+
+#[tokio::test]
+async fn the_side_without_a_majority_says_so_and_can_disable_an_account() {
+    let cluster = TestCluster::new(1, THREE_BY_THREE);
+    let here = cluster.server(0).await;
+    let alone = cluster.server(2).await;
+    let administration = alone.services().administration;
+    let domain = "example.org".parse().expect("a name");
+    administration
+        .add_domain(domain, None)
+        .await
+        .expect("a domain");
+    let bob = here.account("bob").await;
+    let state_at = async |server: &TestServer| {
+        let (profile, _) = server
+            .store
+            .account(bob)
+            .await
+            .expect("an answer")
+            .expect("an account");
+        profile.state
+    };
+
+    cluster.model.cut(2);
+    cluster.pass(CONVERGENCE_TIME).await;
+    let health = alone.store.health();
+    assert!(
+        matches!(&health, Health::Degraded(how) if how.contains("majority")),
+        "{health:?}"
+    );
+
+    let address = "bob@example.org".parse().expect("an address");
+    administration
+        .set_state(&address, AccountState::Disabled)
+        .await
+        .expect("a change");
+    assert_eq!(state_at(&alone).await, AccountState::Disabled);
+
+    cluster.model.heal(2);
+    cluster.pass(CONVERGENCE_TIME).await;
+    assert_eq!(state_at(&here).await, AccountState::Disabled);
+    assert_eq!(alone.store.health(), Health::Healthy);
+}
+
+#[tokio::test]
+async fn mail_that_lacks_its_local_quorum_reaches_no_other_data_center() {
+    let cluster = TestCluster::new(1, THREE_BY_THREE);
+    let here = cluster.trusting_server(0).await;
+    let there = cluster.server(1).await;
+    let bob = here.account("bob").await;
+    let first = here.deliver(&[bob], 100).await;
+
+    for node in [0, 1] {
+        cluster.model.set_node(node, NodeState::Down);
+    }
+    cluster.pass(CONVERGENCE_TIME).await;
+
+    assert!(here.try_deliver(here.mint(), &[bob], 100).await.is_err());
+    assert_eq!(there.list(bob).await.expect("a listing"), [first]);
 }
