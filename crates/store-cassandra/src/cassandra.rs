@@ -376,6 +376,9 @@ impl Store for Cassandra {
     }
 
     fn health(&self) -> Health {
+        if let Some(obstacle) = self.core.session.replicas.obstacle() {
+            return Health::Unreachable(obstacle);
+        }
         if self.core.session.is_silent() {
             return Health::Unreachable(self.core.session.availability.cause().to_owned());
         }

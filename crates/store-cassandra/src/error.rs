@@ -10,6 +10,11 @@ use std::error::Error;
 use cassmail_store::{ErrorKind, Reason, StoreError};
 use scylla::errors::{DbError, ExecutionError, PrepareError, RequestAttemptError};
 
+use crate::replicas::record::NO_DATA;
+
+/// The page of the manual with the steps that change the replication.
+pub(crate) const GROWTH_PAGE: &str = "docs/manual/cassandra-growth.md";
+
 /// The name of an operation, as error messages show it.
 pub(crate) type Verb = &'static str;
 
@@ -129,6 +134,12 @@ pub(crate) fn attempt_of(error: &ExecutionError) -> Option<&RequestAttemptError>
         }) => Some(attempt),
         _ => None,
     }
+}
+
+/// A temporary failure of a request that cassmail itself has found.
+pub(crate) fn server_error(reason: impl std::fmt::Display) -> ExecutionError {
+    let error = RequestAttemptError::DbError(DbError::ServerError, reason.to_string());
+    ExecutionError::LastAttemptError(error)
 }
 
 /// Whether the keyspace or a table is missing.
@@ -254,8 +265,8 @@ pub enum OpenError {
     },
     /// The own data center has no replicas, so nothing could be stored or read there.
     #[error(
-        "keyspace {keyspace} has no replicas in data center {data_center}; add replicas with ALTER \
-         KEYSPACE and repair, or correct store.cassandra.local_datacenter"
+        "keyspace {keyspace} has no replicas in data center {data_center}; correct \
+         store.cassandra.local_datacenter, or follow \"Add a data center\" in {GROWTH_PAGE}"
     )]
     NoReplicas {
         /// The keyspace.
@@ -263,6 +274,14 @@ pub enum OpenError {
         /// The data center without replicas.
         data_center: String,
     },
+    /// The keyspace awaits its restore, or has lost its only complete data center.
+    #[error("{NO_DATA}")]
+    NoData,
+    /// The keyspace for a restore exists already, and servers may use it.
+    #[error(
+        "keyspace {0} was not created for a restore, so servers may use it; restore into a new one"
+    )]
+    NotForRestore(String),
     /// A node acknowledges writes before they are on its disk.
     #[error(
         "Cassandra node {node} has commitlog_sync: {mode}, so it acknowledges mail before it is on \

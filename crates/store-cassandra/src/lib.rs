@@ -27,6 +27,7 @@
 //! | when is new mail deferred? | `mail/deferral.rs` |
 //! | what if the link between data centers is full? | `link/` |
 //! | what if a data center is away? | `heal/` |
+//! | what if replicas were added, and lack data? | `replicas/` |
 //! | is a cluster fit for mail? | `check/` |
 //! | how full are the disks, and is a repair overdue? | `check/condition.rs` |
 //! | what does a scrub do? | `scrub/` |
@@ -56,6 +57,7 @@ mod link;
 mod mail;
 mod options;
 mod queue;
+mod replicas;
 mod rows;
 mod schema;
 pub mod scrub;
@@ -73,6 +75,7 @@ pub mod connection {
     pub use crate::cluster::node_query::QueryError;
     pub use crate::cluster::profiles::ConsistencyProfile;
     pub use crate::cluster::routing::Coordinators;
+    pub use crate::replicas::record::{ReplicaCounts, ReplicaRecord, ReplicaView};
     pub use crate::rows::{BoundRow, Value};
     pub use crate::statements::Cql;
 
@@ -103,6 +106,8 @@ pub use copying::{CopyLease, LeaseError};
 pub use error::OpenError;
 pub use options::{CommitLog, Login, Options, PasswordSource};
 pub use queue::duty::{QueueDuty, QueueRole};
+pub use replicas::confirm::{ConfirmError, RepairEvidence, confirm_replicas};
+pub use replicas::record::IncompleteCenter;
 pub use schema::finish::{FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode};
 pub use schema::migrate::{Effect, Migration, MigrationStep, migrate, plan};
-pub use schema::{Replication, init};
+pub use schema::{Replication, init, init_for_restore};

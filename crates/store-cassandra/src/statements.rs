@@ -615,12 +615,18 @@ pub(crate) mod node_queries {
     /// The replication of a keyspace.
     pub(crate) const KEYSPACE: &str =
         "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = ?";
+    /// The replication of a keyspace with its write time, by which the answers of nodes compare.
+    pub(crate) const REPLICATION: &str = "SELECT replication, WRITETIME(replication) \
+        FROM system_schema.keyspaces WHERE keyspace_name = ?";
+    /// The record of complete replicas, with its write time.
+    pub(crate) const REPLICA_RECORD: &str = "SELECT comment, WRITETIME(comment) \
+        FROM system_schema.tables WHERE keyspace_name = ? AND table_name = 'replica_record'";
     /// The options of all tables of a keyspace.
     pub(crate) const TABLES: &str = "SELECT table_name, gc_grace_seconds, default_time_to_live, \
         compaction, compression FROM system_schema.tables WHERE keyspace_name = ?";
     /// Which ranges were repaired in the last thirty days, of all keyspaces. The table beside it
     /// that is meant for this question has only one of the ranges of each repair.
-    pub(crate) const REPAIRS: &str = "SELECT keyspace_name, columnfamily_names, finished_at, \
+    pub(crate) const REPAIRS: &str = "SELECT keyspace_name, columnfamily_names, started_at, \
         options, successful_ranges FROM system_distributed.parent_repair_history";
 }
 

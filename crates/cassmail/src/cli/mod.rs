@@ -479,7 +479,20 @@ pub(crate) enum StoreCommand {
     ///
     /// After DROP KEYSPACE, choose another name: in a keyspace of the same name, Cassandra nodes
     /// that were down would bring back rows of the old one.
-    Init,
+    Init {
+        /// Keep servers from using the keyspace until its snapshots are loaded, and
+        /// "store confirm-replicas --force" has run
+        #[arg(long)]
+        for_restore: bool,
+    },
+    /// Record that all replicas of a Cassandra store have its data, after the replication was
+    /// changed and repaired; exits with 1 if Cassandra's history lacks that repair
+    ConfirmReplicas {
+        /// Do not look for the repair: after a restore, or to accept a loss. If replicas do lack
+        /// data, mail for existing accounts bounces
+        #[arg(long)]
+        force: bool,
+    },
     /// Show the state of the store and of the last scrub
     Status {
         /// Print JSON

@@ -1,5 +1,4 @@
-//! `store check --connect`, `store migrate` and `store defer`: check a cluster, change its schema,
-//! and defer new mail.
+//! The `store` commands for a cluster: `check --connect`, `migrate`, `confirm-replicas`, `defer`.
 
 use cassmail_config::StoreKind;
 use cassmail_server::exit::{Failure, Outcome};
@@ -8,8 +7,9 @@ use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::cluster;
 use cassmail_store::Store as _;
 use cassmail_store_cassandra::{
-    Cassandra, ClusterCheck, CommitLog, Effect, FIRST_HEARTBEAT_TIMEOUT, Finding, FinishError,
-    Migration, Options, State, Topic, check_cluster, migrate, plan,
+    Cassandra, ClusterCheck, CommitLog, ConfirmError, Effect, FIRST_HEARTBEAT_TIMEOUT, Finding,
+    FinishError, Migration, Options, RepairEvidence, State, Topic, check_cluster, confirm_replicas,
+    migrate, plan,
 };
 use serde_json::{Value, json};
 
@@ -102,6 +102,24 @@ fn as_json(checked: &ClusterCheck) -> Value {
         json!({ "topic": topic.name, "findings": findings.collect::<Vec<_>>() })
     });
     json!({ "state": checked.state().as_str(), "topics": topics.collect::<Vec<_>>() })
+}
+
+/// Records that the replicas are complete; exits with 1 if their repair is missing.
+pub(crate) async fn confirm(target: &Target, evidence: RepairEvidence) -> Outcome {
+    let options = options(target, "store confirm-replicas").await?;
+    let replicas = confirm_replicas(&options, evidence)
+        .await
+        .map_err(|error| match error {
+            ConfirmError::NotRepaired(_) => Failure::failed(error),
+            ConfirmError::Store(error) => cluster::open_failure(error),
+        })?;
+
+    let centers: Vec<_> = replicas
+        .iter()
+        .map(|(center, count)| format!("{count} in {center}"))
+        .collect();
+    print::data(format!("the replicas are complete: {}", centers.join(", ")));
+    Ok(())
 }
 
 /// Defers new mail on all nodes of cassmail, or accepts it again.
@@ -203,6 +221,11 @@ fn print_migration(migration: &Migration) {
             Effect::Breaks => "  (nodes of the previous version may fail)",
         };
         print::data(format!("  {}: {}{effect}", step.file, step.what));
+    }
+    if migration.assumes_complete_replicas() {
+        print::data(
+            "the present replicas will count as complete; if you have added any, repair them first",
+        );
     }
     print::data(if migration.can_be_done_while_serving() {
         "running nodes of the previous version keep working"

@@ -187,6 +187,7 @@ fn draw(bar: &ProgressBar, progress: Progress) {
 fn failure(error: ScrubError) -> Failure {
     match error {
         ScrubError::Taken(_) | ScrubError::NothingToResume => Failure::failed(error),
+        ScrubError::Incomplete(_) => Failure::unavailable(error),
         ScrubError::Store(error) => Failure::unavailable(error),
     }
 }

@@ -9,8 +9,9 @@ use cassmail_admin::{Client, MaintenanceReport};
 use cassmail_config::StoreKind;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
-use cassmail_server::wiring::cluster;
+use cassmail_server::wiring::cluster::{self, KeyspacePurpose};
 use cassmail_server::{data_folder, print, store_owner};
+use cassmail_store_cassandra::{RepairEvidence, State};
 use cassmail_store_embedded::OpenError;
 use tokio::runtime::Runtime;
 
@@ -22,7 +23,22 @@ use crate::cli::StoreCommand;
 /// Runs a `store` command.
 pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> Outcome {
     match command {
-        StoreCommand::Init => runtime.block_on(create_tables(target)),
+        StoreCommand::Init { for_restore } => {
+            let purpose = if for_restore {
+                KeyspacePurpose::Restore
+            } else {
+                KeyspacePurpose::Service
+            };
+            runtime.block_on(create_tables(target, purpose))
+        }
+        StoreCommand::ConfirmReplicas { force } => {
+            let evidence = if force {
+                RepairEvidence::Operator
+            } else {
+                RepairEvidence::History
+            };
+            runtime.block_on(cluster_commands::confirm(target, evidence))
+        }
         StoreCommand::Status { json } => connect::with_client(runtime, target, async |client| {
             super::server::status(client, json).await
         }),
@@ -117,7 +133,7 @@ async fn recount(client: &Client, json: bool) -> Outcome {
 }
 
 /// Creates the keyspace and the tables.
-async fn create_tables(target: &Target) -> Outcome {
+async fn create_tables(target: &Target, purpose: KeyspacePurpose) -> Outcome {
     let loaded = settings::load(target)?;
     settings::check(&loaded, &target.overrides())?;
     let settings = &loaded.settings;
@@ -129,16 +145,21 @@ async fn create_tables(target: &Target) -> Outcome {
     }
     let options = cluster::options(settings, None).await?;
     // These are no failure: scripts may create the tables first, and configure the nodes later.
-    let problems = cluster::create_tables(settings, &options).await?;
+    let problems = cluster::create_tables(settings, &options, purpose).await?;
     cluster::print_findings(&problems);
-    let next = if problems.is_empty() {
-        "add a domain: cassmail domain add NAME"
+    let next = if problems
+        .iter()
+        .any(|finding| finding.state == State::Failed)
+    {
+        "; next, fix the lines marked \"fail\""
+    } else if purpose == KeyspacePurpose::Restore {
+        "; next, load the snapshots: cassmail-cassandra restore FOLDER"
     } else {
-        "fix the lines marked \"fail\""
+        ""
     };
     let keyspace = &settings.cassandra.keyspace;
     print::data(format!(
-        "the tables of keyspace {keyspace} are ready on all Cassandra nodes; next, {next}"
+        "the tables of keyspace {keyspace} are ready on all Cassandra nodes{next}"
     ));
     Ok(())
 }

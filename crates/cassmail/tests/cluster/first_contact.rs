@@ -46,5 +46,5 @@ fn wrong_settings_are_named_at_once_and_leave_nothing_behind() {
             .error(UNAVAILABLE)
             .contains("no cassmail tables")
     );
-    assert!(store("init", &keyspace, "").done().contains("add a domain"));
+    assert!(store("init", &keyspace, "").done().contains("are ready"));
 }

@@ -32,21 +32,21 @@ fn the_cassandra_store_of_c6aedb4_opens_completely() {
 
 #[test]
 fn the_cassandra_store_of_0730511_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    check_before_and_after_finish("0730511", Some("7e56407f-3d42-4461-820e-d1ebbb1771d4"));
+    check_before_and_after_finish("0730511", "7e56407f-3d42-4461-820e-d1ebbb1771d4");
 }
 
 #[test]
 fn the_cassandra_store_of_71f88f0_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    check_before_and_after_finish("71f88f0", Some("125d5e6b-db8e-481a-8797-b5b7092f12ea"));
+    check_before_and_after_finish("71f88f0", "125d5e6b-db8e-481a-8797-b5b7092f12ea");
 }
 
 #[test]
 fn the_cassandra_store_of_4371a68_opens_completely_before_and_after_the_end_of_the_upgrade() {
-    check_before_and_after_finish("4371a68", None);
+    check_before_and_after_finish("4371a68", "906439a1-225a-4e41-bdc7-e2ce6e9337b3");
 }
 
 /// `killed_node` is a node with an older schema that was killed while the data were made.
-fn check_before_and_after_finish(version: &str, killed_node: Option<&str>) {
+fn check_before_and_after_finish(version: &str, killed_node: &str) {
     let _alone = KEYSPACE.lock();
     let cluster = settings::cassandra();
     let released = folder(version).join("cassandra");
@@ -62,8 +62,7 @@ fn check_before_and_after_finish(version: &str, killed_node: Option<&str>) {
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
 
-    let mut finish = vec!["store", "migrate", "--finish"];
-    finish.extend(killed_node.into_iter().flat_map(|node| ["--dead", node]));
+    let finish = ["store", "migrate", "--finish", "--dead", killed_node];
     server.administer(&finish, "");
     server.restart_as(settings::binary());
     compare(&server, &expected);

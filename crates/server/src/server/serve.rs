@@ -103,7 +103,7 @@ async fn open_and_serve(
     if let Some(folder) = &settings.identity.run_dir {
         data_folder::prepare(folder)?;
     }
-    let opening = wiring::open_store(settings, mode.missing_schema());
+    let opening = Box::pin(wiring::open_store(settings, mode.missing_schema()));
     let Some(opened) = signals.unless_stopped(opening).await else {
         // Opening can be aborted at any point, as by a loss of power: the next start does it again.
         let text = "stopped while opening the store; no data was lost";

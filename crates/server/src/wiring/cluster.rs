@@ -9,7 +9,7 @@ use cassmail_net::ProcessClock;
 use cassmail_store::{Store, note_shared_secret};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
-    PasswordSource, Readiness, Replication, State, check_readiness, init,
+    PasswordSource, Readiness, Replication, State, check_readiness, init, init_for_restore,
 };
 
 use crate::exit::{Failure, Outcome};
@@ -87,9 +87,22 @@ fn encryption(settings: &Settings) -> Outcome<Option<Encryption>> {
         .map_err(Failure::configuration)
 }
 
+/// What a keyspace is created for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyspacePurpose {
+    /// Servers or a copy use it at once.
+    Service,
+    /// Snapshots are loaded into it first.
+    Restore,
+}
+
 /// Checks the cluster, and creates the keyspace and its tables unless that cannot succeed. Returns
 /// the problems that remain.
-pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Vec<Finding>> {
+pub async fn create_tables(
+    settings: &Settings,
+    options: &Options,
+    purpose: KeyspacePurpose,
+) -> Outcome<Vec<Finding>> {
     let configured_replication = Replication(
         settings
             .cassandra
@@ -108,13 +121,20 @@ pub async fn create_tables(settings: &Settings, options: &Options) -> Outcome<Ve
         .await
         .map_err(open_failure)?;
 
-    findings.retain(|finding| finding.state == State::Failed);
+    // Of the warnings, only those about the replicas of a keyspace belong to this step.
+    let keyspaces = ["system_auth", &options.keyspace];
+    findings
+        .retain(|finding| finding.state == State::Failed || keyspaces.contains(&&*finding.about));
     if !obstacles.is_empty() {
         obstacles.append(&mut findings);
         return Err(refuse(&obstacles));
     }
 
-    init(options, &replication).await.map_err(open_failure)?;
+    let created = match purpose {
+        KeyspacePurpose::Service => init(options, &replication).await,
+        KeyspacePurpose::Restore => init_for_restore(options, &replication).await,
+    };
+    created.map_err(open_failure)?;
     if settings.cassandra.replication.0.is_empty() {
         print::remark(format!("replicas: {replication}"));
     }
@@ -190,7 +210,7 @@ pub(crate) async fn open(
     let options = options(settings, Some(ids)).await?;
     match Cassandra::open(&options).await {
         Err(OpenError::NoSchema { .. }) if missing_schema == MissingSchema::Create => {
-            create_tables(settings, &options).await?;
+            create_tables(settings, &options, KeyspacePurpose::Service).await?;
             Cassandra::open(&options).await.map_err(open_failure)
         }
         result => result.map_err(open_failure),

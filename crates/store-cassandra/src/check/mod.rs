@@ -10,7 +10,7 @@ pub(crate) mod condition;
 mod guardrails;
 mod nodes;
 pub(crate) mod readiness;
-mod repairs;
+pub(crate) mod repairs;
 mod replication;
 mod settings;
 mod tables;

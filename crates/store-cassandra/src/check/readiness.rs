@@ -113,6 +113,8 @@ impl Readiness {
 
         if let Some(replicas) = replication::replication(cluster, &options.keyspace).await? {
             self.check_existing_keyspace(options, &replicas, &sizes);
+            self.findings
+                .extend(replication::of_completeness(cluster).await);
             let read = Cql::ReadMeta.text_in(&options.keyspace);
             if is_forbidden(cluster.ask(&read, &["schema"]).await) {
                 self.obstacles.push(tables::forbidden(cluster));

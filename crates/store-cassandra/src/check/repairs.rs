@@ -6,10 +6,13 @@
 
 use std::collections::HashMap;
 
+use scylla::client::session::Session;
+
 use super::nodes::millis;
 use super::{CheckedCluster, Finding, State, replication, tables};
-use crate::cluster::node_query::QueryError;
+use crate::cluster::node_query::{QueryError, grant};
 use crate::statements::node_queries;
+use crate::{OpenError, Options};
 
 /// Maximum age of the last repair, in days. A weekly one may be a day late, and two days remain of
 /// the grace period.
@@ -38,6 +41,38 @@ pub(super) async fn is_overdue(cluster: &CheckedCluster<'_>) -> Result<bool, Que
         .any(|it| it.state != State::Ok))
 }
 
+/// The thousandths of the ring in which all tables have had a full repair since this time.
+pub(crate) async fn repaired_permille_since(
+    session: &Session,
+    options: &Options,
+    micros: i64,
+) -> Result<u64, OpenError> {
+    let history = history(&CheckedCluster { session, options })
+        .await
+        .map_err(|error| {
+            let reason = match error {
+                QueryError::Forbidden => {
+                    format!("in cqlsh: {}", grant("system_distributed", options))
+                }
+                QueryError::Failed(reason) => reason,
+            };
+            OpenError::other("read the history of repairs")(reason)
+        })?;
+    Ok(least_repaired(&tables::names(), &history, micros / 1000))
+}
+
+/// The thousandths of the ring that full repairs after `since` cover, in the table with the fewest.
+fn least_repaired(tables: &[String], history: &[Repair], since: i64) -> u64 {
+    let covered = |table| {
+        let ranges = history
+            .iter()
+            .filter(|repair| repair.is_full && repair.at > since && repair.tables.contains(table))
+            .flat_map(|repair| repair.ranges.iter().copied());
+        covered_permille(ranges)
+    };
+    tables.iter().map(covered).min().unwrap_or(0)
+}
+
 async fn of_tables(cluster: &CheckedCluster<'_>) -> Result<Vec<Finding>, QueryError> {
     let replicas = replication::replication(cluster, &cluster.options.keyspace).await?;
     if replicas.is_some_and(|map| replication::total(&map) == 1) {
@@ -54,8 +89,10 @@ async fn of_tables(cluster: &CheckedCluster<'_>) -> Result<Vec<Finding>, QueryEr
 /// A repair of some tables, and the ranges that it was for.
 struct Repair {
     tables: Vec<String>,
-    /// When it ended, in milliseconds.
+    /// When it began, in milliseconds: it may have missed any later write.
     at: i64,
+    /// An incremental repair skips the data that an earlier one has compared.
+    is_full: bool,
     ranges: Vec<(i64, i64)>,
 }
 
@@ -79,7 +116,8 @@ async fn history(cluster: &CheckedCluster<'_>) -> Result<Vec<Repair>, QueryError
 /// None for a repair that left out replicas or did not succeed: it proves nothing.
 fn repair(keyspace: &str, (of, tables, at, options, ranges): RepairCells) -> Option<Repair> {
     /// The options of a repair of all data on all replicas.
-    const FULL_REPAIR_OPTIONS: [(&str, &str); 5] = [
+    const FULL_REPAIR_OPTIONS: [(&str, &str); 6] = [
+        ("pullRepair", "false"),
         ("dataCenters", ""),
         ("hosts", ""),
         ("forceRepair", "false"),
@@ -92,6 +130,7 @@ fn repair(keyspace: &str, (of, tables, at, options, ranges): RepairCells) -> Opt
     Some(Repair {
         tables: tables?,
         at: at?.0,
+        is_full: has(&("incremental", "false")),
         ranges: ranges?.iter().filter_map(|range| range_of(range)).collect(),
     })
 }
@@ -263,5 +302,19 @@ mod tests {
         ] {
             assert_eq!(state([row(1, whole, option)]), State::Warning, "{option:?}");
         }
+    }
+
+    #[test]
+    fn new_replicas_need_a_full_repair_of_each_table_that_began_after_the_change() {
+        let covered = |days, is_incremental, tables: [&str; 2]| {
+            let row = row(days, &["(0,0]"], ("incremental", is_incremental));
+            let history = Vec::from_iter(repair("mail", row));
+            least_repaired(&tables.map(str::to_owned), &history, NOW - 2 * DAY)
+        };
+
+        assert_eq!(covered(1, "false", ["mbox", "usage"]), 1000);
+        assert_eq!(covered(3, "false", ["mbox", "usage"]), 0);
+        assert_eq!(covered(1, "true", ["mbox", "usage"]), 0);
+        assert_eq!(covered(1, "false", ["mbox", "blob"]), 0);
     }
 }

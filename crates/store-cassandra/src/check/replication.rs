@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, HashMap};
 use super::nodes::{QueriedNode, center_sizes};
 use super::{CheckedCluster, Finding};
 use crate::cluster::node_query::QueryError;
+use crate::error::GROWTH_PAGE;
+use crate::replicas::stored;
 use crate::statements::node_queries;
 
 /// With fewer replicas, no node can be lost without losing the quorum.
@@ -25,6 +27,7 @@ pub(super) async fn findings(cluster: &CheckedCluster<'_>, nodes: &[QueriedNode]
         }
         Err(error) => vec![cluster.unreadable(keyspace, "system_schema", &error)],
     };
+    findings.extend(of_completeness(cluster).await);
     if cluster.options.login.is_some() {
         findings.push(match replication(cluster, "system_auth").await {
             Ok(map) => of_logins(&map.unwrap_or_default(), &sizes),
@@ -32,6 +35,20 @@ pub(super) async fn findings(cluster: &CheckedCluster<'_>, nodes: &[QueriedNode]
         });
     }
     findings
+}
+
+/// A warning for each data center whose replicas may lack data.
+pub(super) async fn of_completeness(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
+    let keyspace = &cluster.options.keyspace;
+    match stored::read_once(cluster.session, keyspace, None).await {
+        Ok(view) if view.record_at.is_none() => Vec::new(),
+        Ok(view) => view
+            .incomplete()
+            .iter()
+            .map(|center| Finding::warning(keyspace, center.to_string(), center.remedy))
+            .collect(),
+        Err(error) => vec![cluster.unreadable(keyspace, "system_schema", &error.into())],
+    }
 }
 
 /// The replication of a keyspace, as Cassandra writes it.
@@ -74,7 +91,8 @@ pub(super) fn of_mail(
     let strategy = strategy(map);
     if strategy != "NetworkTopologyStrategy" {
         let found = format!("{strategy} does not support data centers");
-        let remedy = "ALTER KEYSPACE with NetworkTopologyStrategy, then a full repair";
+        let remedy = "stop cassmail, ALTER KEYSPACE with NetworkTopologyStrategy and as many \
+                      replicas, and run a full repair before you start it again";
         return vec![Finding::failure(keyspace, found, remedy)];
     }
     let of_center = |(&center, &size): (&&str, &usize)| {
@@ -83,8 +101,8 @@ pub(super) fn of_mail(
         let found = format!("replicas: {count}, nodes: {size}");
         match count {
             0 => {
-                let remedy = "to store mail in this data center: ALTER KEYSPACE, then nodetool \
-                              rebuild there";
+                let remedy =
+                    format!("to store mail there, follow \"Add a data center\" in {GROWTH_PAGE}");
                 Finding::warning(about, found, remedy)
             }
             more if more > size => {
@@ -92,8 +110,10 @@ pub(super) fn of_mail(
                 Finding::failure(about, found, remedy)
             }
             few if few < MIN_REPLICAS => {
-                let remedy =
-                    "ALTER KEYSPACE with 3 replicas: with fewer, mail stops when one node fails";
+                let remedy = format!(
+                    "with fewer than 3, mail stops when one node fails; add one replica at a time, \
+                     as under \"Raise the replicas\" in {GROWTH_PAGE}"
+                );
                 Finding::warning(about, found, remedy)
             }
             _ => Finding::ok(about, found),
@@ -103,7 +123,7 @@ pub(super) fn of_mail(
 }
 
 /// The statement that gives a keyspace the advised replicas.
-pub(super) fn alter(keyspace: &str, sizes: &BTreeMap<&str, usize>) -> String {
+fn alter(keyspace: &str, sizes: &BTreeMap<&str, usize>) -> String {
     let centers = sizes
         .iter()
         .map(|(name, size)| format!("'{name}': {}", MIN_REPLICAS.min(*size)));
@@ -119,9 +139,8 @@ pub(super) fn of_logins(map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Findin
     let is_few = |(&center, &size): (&&str, &usize)| replicas(map, center) < size.min(MIN_REPLICAS);
     let few: Vec<_> = sizes.iter().filter(|center| is_few(*center)).collect();
     let remedy = format!(
-        "{}, then nodetool repair --full system_auth on each node: otherwise logins fail when a \
-         node or a data center fails",
-        alter(about, sizes)
+        "all mail can stop when a node fails or a data center is added; follow \"Cassandra's own \
+         keyspaces\" in {GROWTH_PAGE}"
     );
     if strategy(map) != "NetworkTopologyStrategy" {
         return Finding::warning(about, format!("{} for logins", strategy(map)), remedy);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::{CheckedCluster, Finding};
 use crate::cluster::node_query::{QueryError, grant_keyspace};
 use crate::schema::versions::{KEYS, Versions};
-use crate::schema::{FILES, statements};
+use crate::schema::{FILES, find_versions, statements};
 use crate::statements::{Cql, node_queries};
 
 /// Options of a table: single values and maps, all as texts.
@@ -61,7 +61,16 @@ async fn version(cluster: &CheckedCluster<'_>) -> Finding {
         let value = rows.ok().and_then(|mut rows| rows.pop()?.0);
         facts.push((key.to_owned(), value));
     }
-    match Versions::among(&facts) {
+
+    let mut versions = Versions::among(&facts);
+    // The one replica that has answered may be new, and lack rows.
+    if !versions.is_some_and(Versions::is_finished)
+        && let Ok(found) = find_versions(cluster.session, cluster.options).await
+    {
+        versions = found;
+    }
+
+    match versions {
         Some(Versions { tables, .. }) if tables < needed => Finding::failure(
             about,
             format!("version {tables}, this version of cassmail needs {needed}"),
@@ -94,6 +103,11 @@ pub(super) fn forbidden(cluster: &CheckedCluster<'_>) -> Finding {
         found,
         grant_keyspace(cluster.options),
     )
+}
+
+/// The names of all tables.
+pub(super) fn names() -> Vec<String> {
+    expected().into_keys().collect()
 }
 
 /// The tables that keep tombstones for ten days, since what was removed must not come back.

@@ -17,12 +17,13 @@ use scylla::frame::response::result::ColumnSpec;
 use scylla::response::PagingState;
 use scylla::response::query_result::QueryResult;
 
-use crate::ClusterCondition;
 use crate::cluster::node_query::QueryError;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::topology::DataCenter;
+use crate::replicas::record::ReplicaView;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
+use crate::{ClusterCondition, OpenError};
 
 /// Sends each request once, to a node of one data center, about one keyspace.
 pub trait Connection: Send + Sync {
@@ -41,6 +42,13 @@ pub trait Connection: Send + Sync {
         values: &'a BoundRow,
         paging: Paging,
     ) -> BoxFuture<'a, Result<Page, ExecutionError>>;
+
+    /// Asks a node for the replication of the keyspace, and for the record of complete replicas.
+    fn replicas(&self) -> BoxFuture<'_, Result<ReplicaView, ExecutionError>>;
+
+    /// After a change of the replication: routes by the new one, and stores
+    /// [`ReplicaView::lowered_record`].
+    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>>;
 
     /// The data centers with replicas of the keyspace: a quorum in every data center means these.
     fn data_centers(&self) -> BTreeSet<String>;

@@ -24,6 +24,8 @@ use crate::cluster::profiles::{ConsistencyProfile, Profiles};
 use crate::cluster::speculation::Speculation;
 use crate::cluster::topology::DataCenter;
 use crate::error::{OpenError, is_invalid};
+use crate::replicas::record::ReplicaView;
+use crate::replicas::stored;
 use crate::rows::BoundRow;
 use crate::schema::{self, checked_keyspace};
 use crate::statements::{COMMIT_LOG, Cql, node_queries};
@@ -149,6 +151,21 @@ impl Connection for Driver {
             }
             let rows = Rows::Received(Box::new(result));
             Ok(Page { rows, next })
+        })
+    }
+
+    fn replicas(&self) -> BoxFuture<'_, Result<ReplicaView, ExecutionError>> {
+        Box::pin(async {
+            let profile = self.profiles.handle(ConsistencyProfile::Nearest);
+            stored::read_once(&self.session, &self.options.keyspace, Some(&profile)).await
+        })
+    }
+
+    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(async {
+            // The driver would learn of the change within a minute by itself.
+            let _ = self.session.refresh_metadata().await;
+            stored::note_lowering(&self.session, &self.options).await
         })
     }
 

@@ -33,6 +33,7 @@ use crate::error::{
 };
 use crate::heal::breaker::Breaker;
 use crate::link::window::Window;
+use crate::replicas::guard::ReplicaGuard;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
 
@@ -71,6 +72,7 @@ pub(crate) struct CqlSession {
     pub(crate) breaker: Breaker,
     pub(crate) window: Arc<Window>,
     pub(crate) commit_logs: CommitLogs,
+    pub(crate) replicas: ReplicaGuard,
 }
 
 /// Statements that are sent as one request: several are a batch, all of one partition.
@@ -81,13 +83,14 @@ pub(crate) type CqlChange = Vec<(Cql, BoundRow)>;
 pub(crate) struct Deadline(pub(crate) Moment);
 
 impl CqlSession {
-    /// Begins a session, and checks the commit logs.
+    /// Begins a session, and checks the replicas and the commit logs.
     pub(crate) async fn open(
         connection: Arc<dyn Connection>,
         options: &Options,
     ) -> Result<Arc<Self>, OpenError> {
         let seed = getrandom::u64().map_err(OpenError::other("get random numbers"))?;
         let session = Self {
+            replicas: ReplicaGuard::open(Arc::clone(&connection), options).await?,
             connection,
             request_limit: RequestLimit::new(options.in_flight),
             jitter: Jitter::new(seed),
@@ -259,6 +262,8 @@ impl CqlSession {
         row: &BoundRow,
         from: PagingState,
     ) -> Result<Page, ExecutionError> {
+        let profile = self.replicas.level_for(profile).await?;
+
         self.count(cql);
         let paging = if cql.is_whole() {
             Paging::Off

@@ -12,7 +12,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::error::Verb;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
-use crate::{Cassandra, ClusterCondition};
+use crate::{Cassandra, ClusterCondition, IncompleteCenter};
 
 /// A data center of the Cassandra cluster.
 #[derive(Debug, Clone, Default)]
@@ -43,6 +43,8 @@ pub struct Topology {
     pub taken_over: Vec<Uuid>,
     /// The Cassandra nodes whose full disks defer new mail.
     pub full_nodes: Vec<IpAddr>,
+    /// The data centers whose replicas may lack data.
+    pub incomplete: Vec<IncompleteCenter>,
 }
 
 impl Cassandra {
@@ -59,6 +61,7 @@ impl Cassandra {
             bypasses_commit_log: !session.connection().has_durable_writes(),
             taken_over: self.core.queue.taken_over(),
             full_nodes: self.core.deferral.full_nodes(),
+            incomplete: session.replicas.incomplete(),
         }
     }
 

@@ -339,6 +339,7 @@ impl Core {
         if !is_known || !is_empty {
             return Ok(());
         }
+        self.session.replicas.check_complete(verb)?;
         self.drop_chunks_and_refs(verb, id, blob, count).await
     }
 

@@ -274,6 +274,7 @@ impl Core {
     }
 
     async fn delete_bucket(&self, Candidate { account, bucket }: Candidate) -> StoreResult<()> {
+        self.session.replicas.check_complete(RETIRE)?;
         let at = Micros::of(bucket).plus(1);
         let change = vec![(Cql::DropBucket, row![at, account, bucket])];
         let (session, deadline) = (&self.session, self.session.deadline(CHANGE_TIMEOUT));

@@ -158,7 +158,12 @@ impl Core {
     /// One attempt, which is not counted: it is not a request for mail.
     async fn is_deferred(&self) -> Result<bool, Box<dyn Error + Send + Sync>> {
         let (connection, key) = (self.session.connection(), row![MAIL]);
-        let read = connection.read(ConsistencyProfile::Read, Cql::ReadMeta, &key, Paging::Off);
+        let level = self
+            .session
+            .replicas
+            .level_for(ConsistencyProfile::Read)
+            .await?;
+        let read = connection.read(level, Cql::ReadMeta, &key, Paging::Off);
         let facts = read.await?.rows.deserialize::<(Option<String>,)>()?;
         let fact = facts.into_iter().find_map(|(fact,)| fact);
         Ok(fact.is_some_and(|fact| fact.starts_with(DEFERRED)))

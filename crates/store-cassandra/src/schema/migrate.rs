@@ -8,7 +8,8 @@
 use crate::Options;
 use crate::cluster::contact::connect;
 use crate::error::OpenError;
-use crate::schema::{self, FILES, checked_keyspace};
+use crate::replicas::stored::RECORD_TABLE;
+use crate::schema::{self, FILES, FirstRecord, checked_keyspace};
 
 /// What a migration does, or did.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,6 +76,13 @@ impl Migration {
         }
     }
 
+    /// Whether it records the actual replication as complete, which it cannot check.
+    pub fn assumes_complete_replicas(&self) -> bool {
+        self.steps
+            .iter()
+            .any(|step| step.what.ends_with(RECORD_TABLE))
+    }
+
     /// Whether processes of the previous version can go on during the migration, and afterwards
     /// until they are restarted.
     pub fn can_be_done_while_serving(&self) -> bool {
@@ -107,7 +115,7 @@ pub async fn migrate(options: &Options) -> Result<Migration, OpenError> {
     let plan = plan(options).await?;
     if plan.found < plan.needed {
         let session = connect(options).await?;
-        schema::apply(&session, options, plan.found).await?;
+        schema::apply(&session, options, plan.found, FirstRecord::Complete).await?;
     }
     Ok(plan)
 }

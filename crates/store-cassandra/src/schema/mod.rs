@@ -33,6 +33,8 @@ use crate::Options;
 use crate::cluster::contact::connect;
 use crate::cluster::node_query::{QueryError, grant_keyspace};
 use crate::error::{OpenError, Verdict, attempt_of, is_invalid};
+use crate::replicas::record::ReplicaRecord;
+use crate::replicas::stored::{self, RECORD_TABLE};
 use crate::schema::versions::{FINISHED, Fact, KEYS, OLDEST, TABLES, Versions};
 use crate::statements::Cql;
 
@@ -43,7 +45,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 20] = [
+pub(crate) const FILES: [SchemaFile; 21] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -124,6 +126,10 @@ pub(crate) const FILES: [SchemaFile; 20] = [
         name: "0020_ldap.cql",
         text: include_str!("0020_ldap.cql"),
     },
+    SchemaFile {
+        name: "0021_replicas.cql",
+        text: include_str!("0021_replicas.cql"),
+    },
 ];
 
 /// How often a query or a change is tried while another change of the schema disturbs it.
@@ -149,22 +155,55 @@ impl fmt::Display for Replication {
 ///
 /// Harmless if they exist already, and if two processes do it at once.
 pub async fn init(options: &Options, replication: &Replication) -> Result<(), OpenError> {
+    create(options, replication, FirstRecord::Complete).await
+}
+
+/// Like [`init`], but no store opens on the keyspace before its replicas are confirmed.
+pub async fn init_for_restore(
+    options: &Options,
+    replication: &Replication,
+) -> Result<(), OpenError> {
+    create(options, replication, FirstRecord::Empty).await
+}
+
+/// What the record of replicas says when its table is created. An existing record always stays.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FirstRecord {
+    Complete,
+    Empty,
+}
+
+async fn create(
+    options: &Options,
+    replication: &Replication,
+    first_record: FirstRecord,
+) -> Result<(), OpenError> {
     checked_keyspace(&options.keyspace)?;
     let session = connect(options).await?;
+
     // A schema of another version needs a migration, which says first what it changes.
-    if let Ok(Some(versions)) = read_versions(&session, options, Consistency::LocalQuorum).await {
+    let versions = find_versions(&session, options).await?;
+    if let Some(versions) = versions {
         versions.check()?;
     }
-    let editor = SchemaEditor::new(&session, options);
+    if first_record == FirstRecord::Empty && stored::read(&session, options).await?.has_data() {
+        return Err(OpenError::NotForRestore(options.keyspace.clone()));
+    }
+
     // A role that may create tables in a keyspace need not be allowed to create keyspaces.
     let state = session.get_cluster_state();
     if state.get_keyspace(&options.keyspace).is_none() {
+        let editor = SchemaEditor::new(&session, options);
         editor.change(&keyspace(options, replication)?).await?;
     }
-    apply(&session, options, 0).await?;
+    apply(&session, options, 0, first_record).await?;
+
     // No older program has used a new keyspace. Only all data centers together show that it is new.
-    let stored = read_versions(&session, options, Consistency::EachQuorum).await?;
-    if stored.is_none() {
+    if versions.is_none()
+        && read_versions(&session, options, Consistency::EachQuorum)
+            .await?
+            .is_none()
+    {
         for key in [FINISHED, OLDEST] {
             write_version(&session, &options.keyspace, key).await?;
         }
@@ -177,13 +216,23 @@ pub(crate) async fn apply(
     session: &Session,
     options: &Options,
     version: usize,
+    first_record: FirstRecord,
 ) -> Result<(), OpenError> {
     let editor = SchemaEditor::new(session, options);
     editor.use_keyspace(&options.keyspace).await?;
+    let record = match first_record {
+        FirstRecord::Complete => ReplicaRecord::of(stored::read(session, options).await?.actual),
+        FirstRecord::Empty => ReplicaRecord::default(),
+    };
+
     for file in FILES.iter().skip(version) {
-        for statement in statements(file.text) {
-            let statement = with_id(&statement, &options.keyspace);
-            editor.change(&statement).await?;
+        for mut statement in statements(file.text) {
+            if statement.starts_with(&format!("CREATE TABLE IF NOT EXISTS {RECORD_TABLE} ")) {
+                statement = format!("{statement} AND {}", stored::comment_option(&record));
+            }
+            editor
+                .change(&with_id(&statement, &options.keyspace))
+                .await?;
         }
         tracing::debug!(file = file.name, "schema file applied");
     }
@@ -201,13 +250,49 @@ pub(crate) async fn stored_versions(
     session: &Session,
     options: &Options,
 ) -> Result<Versions, OpenError> {
-    let versions = read_versions(session, options, Consistency::LocalQuorum).await?;
+    let versions = find_versions(session, options).await?;
     versions.ok_or_else(|| OpenError::NoSchema {
         keyspace: options.keyspace.clone(),
     })
 }
 
-/// The versions that are found; none if there is no schema of cassmail.
+/// The versions, from replicas that would have them; none if there is no schema of cassmail.
+pub(crate) async fn find_versions(
+    session: &Session,
+    options: &Options,
+) -> Result<Option<Versions>, OpenError> {
+    let replicas = stored::read(session, options).await?;
+    if replicas.trusts_quorum(&options.data_center) {
+        return read_versions(session, options, Consistency::LocalQuorum).await;
+    }
+
+    // An older schema does not say whether the replicas are complete, so only rows are believed.
+    if replicas.record_at.is_none()
+        && let Some(versions) = read_versions(session, options, Consistency::LocalQuorum).await?
+    {
+        return Ok(Some(versions));
+    }
+    read_versions(session, options, Consistency::All).await
+}
+
+/// Repeats a query while it fails with a temporary error, for some seconds.
+pub(crate) async fn with_retries<T, F>(
+    options: &Options,
+    query: impl Fn() -> F,
+) -> Result<T, ExecutionError>
+where
+    F: Future<Output = Result<T, ExecutionError>>,
+{
+    for _ in 1..MAX_ATTEMPTS {
+        match query().await {
+            Err(error) if is_temporary(&error) => options.clock.sleep(RETRY_DELAY).await,
+            result => return result,
+        }
+    }
+    query().await
+}
+
+/// The versions that are found at this level; none if there is no schema of cassmail.
 async fn read_versions(
     session: &Session,
     options: &Options,
@@ -253,7 +338,7 @@ async fn read_fact(
 }
 
 /// Changes a schema, statement by statement.
-struct SchemaEditor<'a> {
+pub(crate) struct SchemaEditor<'a> {
     session: &'a Session,
     clock: &'a dyn Clock,
     one_node: ExecutionProfileHandle,
@@ -261,7 +346,7 @@ struct SchemaEditor<'a> {
 
 impl<'a> SchemaEditor<'a> {
     /// All statements go to one node: another one may not know yet what the last statement created.
-    fn new(session: &'a Session, options: &'a Options) -> Self {
+    pub(crate) fn new(session: &'a Session, options: &'a Options) -> Self {
         let state = session.get_cluster_state();
         let is_near = |node: &&Arc<Node>| {
             node.is_connected() && node.datacenter.as_ref() == Some(&options.data_center)
@@ -284,7 +369,7 @@ impl<'a> SchemaEditor<'a> {
 
     /// Changes the schema; the driver waits until all nodes agree. While they do not, for a moment
     /// after another change, nodes answer with temporary errors.
-    async fn change(&self, statement: &str) -> Result<(), OpenError> {
+    pub(crate) async fn change(&self, statement: &str) -> Result<(), OpenError> {
         let mut attempt = 1;
         loop {
             let mut once = Statement::new(statement);
@@ -311,7 +396,7 @@ impl<'a> SchemaEditor<'a> {
         }
     }
 
-    async fn agree(&self) -> Result<(), OpenError> {
+    pub(crate) async fn agree(&self) -> Result<(), OpenError> {
         let agreed = self.session.await_schema_agreement().await;
         agreed.map_err(OpenError::other("wait until all nodes agree on the schema"))?;
         Ok(())
@@ -422,7 +507,7 @@ mod tests {
             }
         }
         assert_eq!(ids.len(), tables);
-        assert_eq!(tables, 30);
+        assert_eq!(tables, 31);
     }
 
     #[test]

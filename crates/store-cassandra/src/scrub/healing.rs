@@ -213,13 +213,14 @@ mod tests {
     use crate::schema::{FILES, statements};
 
     /// Tables that are not walked, each with the reason.
-    const SKIPPED_TABLES: [(&str, &str); 9] = [
+    const SKIPPED_TABLES: [(&str, &str); 10] = [
         ("blob_ref", "read with the first chunk of its body"),
         (
             "meta",
             "written in all data centers or not at all, or renewed",
         ),
         ("outbound_cache", "renewed"),
+        ("replica_record", "has no rows"),
         ("scrub_run", "a lost position repeats work"),
         ("scrub_suspect", "a lost suspect is found again"),
         ("seen", "may be lost"),

@@ -56,6 +56,7 @@ use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
 use crate::cluster::slices::{MAX_TOKEN, Slice, SliceSize, Span};
 use crate::error::{OpenError, Verb};
 use crate::job_lease::{ExclusiveJob, JobLease, Taken};
+use crate::replicas::record::IncompleteCenter;
 use crate::statements::Cql;
 use healing::HealedTable;
 pub use position::LastScrub;
@@ -165,6 +166,9 @@ pub enum ScrubError {
     /// There is no interrupted scrub to resume.
     #[error("there is no interrupted scrub with these options; start a new one without --resume")]
     NothingToResume,
+    /// The replication has changed, and is not confirmed yet.
+    #[error("a scrub has to wait: {0}. {remedy}", remedy = .0.remedy)]
+    Incomplete(IncompleteCenter),
     /// The store failed.
     #[error("the scrub failed")]
     Store(#[from] StoreError),
@@ -343,6 +347,7 @@ impl<'a> Run<'a> {
             if let Some(lease) = &mut self.lease {
                 lease.hold().await??;
             }
+            self.check_replicas()?;
             let began = self.core.clock().now();
             let to = span.end(from);
             let before = self.requests();
@@ -496,7 +501,16 @@ impl<'a> Run<'a> {
             Some(lease) => lease.hold().await??,
             None => return Ok(false),
         }
+        self.check_replicas()?;
         Ok(true)
+    }
+
+    /// A scrub judges by the rows that it does not find, so it needs complete replicas.
+    fn check_replicas(&self) -> Result<(), ScrubError> {
+        match self.core.session.replicas.incomplete().pop() {
+            Some(center) => Err(ScrubError::Incomplete(center)),
+            None => Ok(()),
+        }
     }
 
     fn deadline(&self) -> Deadline {

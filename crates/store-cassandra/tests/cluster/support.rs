@@ -128,7 +128,7 @@ const DELETED_BY_THE_CLOCK: [&str; 4] = [
 ];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 20;
+pub(crate) const SCHEMA: usize = 21;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")

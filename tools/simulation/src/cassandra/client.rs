@@ -9,8 +9,9 @@ use bytes::Bytes;
 use cassmail_mail::Clock;
 use cassmail_store_cassandra::connection::{
     BoundRow, Connection, ConsistencyProfile, Coordinators, Cql, Page, Paging, QueryError,
+    ReplicaView,
 };
-use cassmail_store_cassandra::{ClusterCondition, DataCenter, Options};
+use cassmail_store_cassandra::{ClusterCondition, DataCenter, OpenError, Options};
 use futures_util::future::{BoxFuture, ready};
 use scylla::errors::ExecutionError;
 
@@ -208,6 +209,18 @@ impl Connection for Client {
             }
             Ok(reply)
         }))
+    }
+
+    fn replicas(&self) -> BoxFuture<'_, Result<ReplicaView, ExecutionError>> {
+        Box::pin(ready(Ok(self.cluster.state().replica_view())))
+    }
+
+    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+        let mut state = self.cluster.state();
+        if let Some(record) = state.replica_view().lowered_record() {
+            state.replica_record = record;
+        }
+        Box::pin(ready(Ok(())))
     }
 
     fn data_centers(&self) -> BTreeSet<String> {

@@ -190,7 +190,12 @@ impl Cluster {
         let factors = state.factors.clone();
         state.place_replicas(&factors);
         state.repair();
-        state.network.are_connected(self.layout().all_nodes())
+
+        let is_repaired = state.network.are_connected(self.layout().all_nodes());
+        if is_repaired {
+            state.confirm_replicas();
+        }
+        is_repaired
     }
 
     /// Changes the condition of a node. Each other node learns of it 1 to 30 seconds later.

@@ -8,8 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_store_cassandra::connection::Cql;
+use cassmail_store_cassandra::connection::{Cql, ReplicaRecord, ReplicaView};
 
+use super::Cluster;
 use super::fault::Faults;
 use super::link::LinkQueues;
 use super::meter::Meter;
@@ -93,6 +94,8 @@ pub(super) struct State {
     pub(super) ring: Ring,
     /// The replication factor of each data center, as the schema has it.
     pub(super) factors: Vec<usize>,
+    /// The comment of the table `replica_record`.
+    pub(super) replica_record: ReplicaRecord,
     pub(super) network: Network,
     pub(super) link_queues: LinkQueues,
     pub(super) storage: Storage,
@@ -120,6 +123,7 @@ impl State {
             now,
             ring: Ring::new(layout, &mut random),
             factors: vec![layout.replicas; layout.data_centers],
+            replica_record: ReplicaRecord::default(),
             random,
             network: Network::new(layout, now),
             link_queues: LinkQueues::default(),
@@ -136,6 +140,7 @@ impl State {
             events: BTreeMap::new(),
             scheduled: 0,
         };
+        state.confirm_replicas();
         state.schedule_within(COMPACTION_INTERVAL, Event::Compaction);
         state.schedule(REPAIR_INTERVAL, Event::Repair);
         state
@@ -238,6 +243,24 @@ impl State {
     pub(super) fn alter_keyspace(&mut self, data_center: usize, replicas: usize) {
         self.factors[data_center] = replicas;
         self.schedule(REPLICATION_DELAY, Event::Replication(self.factors.clone()));
+    }
+
+    /// All nodes have the same schema, so its write times do not matter.
+    pub(super) fn replica_view(&self) -> ReplicaView {
+        let names = (0..).map(Cluster::data_center_name);
+        ReplicaView {
+            actual: names
+                .zip(self.factors.clone())
+                .filter(|(_, factor)| *factor > 0)
+                .collect(),
+            actual_at: 0,
+            record: self.replica_record.clone(),
+            record_at: Some(0),
+        }
+    }
+
+    pub(super) fn confirm_replicas(&mut self) {
+        self.replica_record = ReplicaRecord::of(self.replica_view().actual);
     }
 
     pub(super) fn place_replicas(&mut self, factors: &[usize]) {

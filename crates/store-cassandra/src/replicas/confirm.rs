@@ -1,0 +1,63 @@
+//! Records that the actual replicas are complete, once a repair has made them so.
+
+use super::record::{ReplicaCounts, ReplicaRecord};
+use super::stored;
+use crate::check::repairs::repaired_permille_since;
+use crate::cluster::contact::connect;
+use crate::schema::{self, checked_keyspace};
+use crate::{OpenError, Options};
+
+/// What shows that the replicas are complete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RepairEvidence {
+    /// Cassandra's history has full repairs of all tables and ranges since the last change.
+    History,
+    /// The operator says so: after a restore or another tool's repair, or to accept a loss.
+    Operator,
+}
+
+/// Why the replicas were not confirmed.
+#[derive(Debug, thiserror::Error)]
+pub enum ConfirmError {
+    /// Only this percentage of the ring has been repaired.
+    #[error(
+        "only {0} % of the ring has had a full repair since the keyspace or a table was last \
+         altered, so nothing was confirmed; run cassmail-cassandra repair on each Cassandra node \
+         of all data centers, then this command again"
+    )]
+    NotRepaired(u64),
+    /// The keyspace cannot be used, or the cluster has failed.
+    #[error(transparent)]
+    Store(#[from] OpenError),
+}
+
+/// Records the actual replication as complete, and returns it.
+pub async fn confirm_replicas(
+    options: &Options,
+    evidence: RepairEvidence,
+) -> Result<ReplicaCounts, ConfirmError> {
+    checked_keyspace(&options.keyspace)?;
+    let session = connect(options).await?;
+    schema::check(&session, options).await?;
+    let view = stored::read_agreed(&session, options).await?;
+
+    if evidence == RepairEvidence::History && !view.incomplete().is_empty() {
+        if !view.has_data() {
+            return Err(OpenError::NoData.into());
+        }
+        // A single replica has no other to be repaired with.
+        if view.actual.values().sum::<usize>() > 1 {
+            let permille =
+                repaired_permille_since(&session, options, view.unchanged_since()).await?;
+            if permille < 1000 {
+                return Err(ConfirmError::NotRepaired(permille / 10));
+            }
+        }
+    }
+
+    let record = ReplicaRecord::of(view.actual.clone());
+    if record != view.record {
+        stored::write(&session, options, &record).await?;
+    }
+    Ok(view.actual)
+}
