@@ -69,6 +69,22 @@ groups:
           summary: "the repair of Cassandra is overdue, so removed mail can come back"
           runbook: docs/manual/alerts.md#cassmailrepairoverdue
 
+      - alert: CassmailCassandraNodeFails
+        expr: max(cassmail_store_failing_nodes) > 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "Cassandra nodes that are down or cut off: {{ $value }}"
+          runbook: docs/manual/alerts.md#cassmailcassandranodefails
+
+      - alert: CassmailReplicasIncomplete
+        expr: max(cassmail_store_incomplete_data_centers) > 0
+        for: 24h
+        labels: {severity: ticket}
+        annotations:
+          summary: "a change of Cassandra's replication is not repaired and confirmed"
+          runbook: docs/manual/alerts.md#cassmailreplicasincomplete
+
       - alert: CassmailUnreachable
         expr: cassmail_store_unreachable == 1
         for: 1m

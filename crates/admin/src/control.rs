@@ -75,6 +75,32 @@ pub struct Topology {
     pub taken_over: Vec<String>,
     /// The addresses of the Cassandra nodes whose full disks defer new mail.
     pub full_nodes: Vec<String>,
+    /// The data centers whose replicas may lack data.
+    pub incomplete: Vec<IncompleteReplicas>,
+}
+
+/// A data center whose replication has changed, and is not confirmed yet.
+#[derive(Debug, Clone)]
+pub struct IncompleteReplicas {
+    /// The name of the data center.
+    pub data_center: String,
+    /// What follows for mail, as a clause.
+    pub problem: String,
+    /// What is left to do, as a sentence.
+    pub remedy: String,
+}
+
+impl Topology {
+    /// The addresses of the Cassandra nodes with replicas that are dead or fail their requests.
+    pub(crate) fn failing_nodes(&self) -> Vec<&str> {
+        self.data_centers
+            .iter()
+            .filter(|center| center.replicas != Some(0))
+            .flat_map(|center| &center.cassandra_nodes)
+            .filter(|node| !node.is_up)
+            .map(|node| node.address.as_str())
+            .collect()
+    }
 }
 
 /// What the Cassandra nodes have said about themselves.
@@ -89,6 +115,8 @@ pub struct CassandraCondition {
     /// Whether a repair is overdue, or the statement that would allow the question. None without
     /// an answer.
     pub is_repair_overdue: Option<Result<bool, String>>,
+    /// What to do if the keyspace of the roles lacks replicas.
+    pub remedy_for_logins: Option<String>,
 }
 
 /// Maintenance that depends on the kind of store.

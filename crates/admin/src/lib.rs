@@ -43,8 +43,8 @@ pub use api::nodes::{CertificateInfo, NodeInfo, NodeState, OrderInfo, ReloadResu
 pub use api::store::{ClusterInfo, FormatInfo, MaintenanceReport, ScrubInfo};
 pub use client::{Client, ClientError, Succession, Successor, Uploads};
 pub use control::{
-    CassandraCondition, ControlFuture, Machine, MaintenanceFuture, ServerControl, StoreControl,
-    Topology,
+    CassandraCondition, ControlFuture, IncompleteReplicas, Machine, MaintenanceFuture,
+    ServerControl, StoreControl, Topology,
 };
 pub use lagging::with_cut_warning;
 pub use listen::{

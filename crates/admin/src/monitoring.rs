@@ -85,6 +85,17 @@ pub(crate) fn metrics(monitoring: &Monitoring) -> Response {
     metrics.store_degraded(matches!(health, Health::Degraded(_)));
     metrics.store_unreachable(matches!(health, Health::Unreachable(_)));
     monitoring.store_control.count(metrics);
+
+    if let Some(topology) = monitoring.store_control.topology() {
+        let gauge = |count: usize| count.try_into().unwrap_or(i64::MAX);
+        metrics
+            .store_failing_nodes
+            .set(gauge(topology.failing_nodes().len()));
+        metrics
+            .store_incomplete_data_centers
+            .set(gauge(topology.incomplete.len()));
+    }
+
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], metrics.encode()).into_response()
 }

@@ -1,5 +1,6 @@
 //! The store itself: open, health, figures, close.
 
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -91,6 +92,8 @@ pub(crate) struct Core {
     pub(crate) deferral: Deferral,
     pub(crate) queue: NodeQueue,
     pub(crate) upgrade: UpgradeState,
+    /// The Cassandra nodes that have failed their requests when they were last asked.
+    pub(crate) failing_nodes: Mutex<BTreeSet<String>>,
 }
 
 impl Cassandra {
@@ -253,6 +256,7 @@ impl Core {
             deferral: Deferral::default(),
             queue: NodeQueue::default(),
             upgrade: UpgradeState::default(),
+            failing_nodes: Mutex::default(),
         };
         let core = Arc::new(core);
         core.watch_upgrade().await;

@@ -221,6 +221,12 @@ catalogue! {
     store_repair_overdue: Gauge = "cassmail_store_repair_overdue",
         "1 while a part of the keyspace has had no repair for eight days (Cassandra).",
         "Can removed mail come back?";
+    store_failing_nodes: Gauge = "cassmail_store_failing_nodes",
+        "Cassandra nodes with replicas that are dead, or fail their requests.",
+        "Can the next failure stop the mail?";
+    store_incomplete_data_centers: Gauge = "cassmail_store_incomplete_data_centers",
+        "Data centers whose replication has changed, and is not confirmed yet (Cassandra).",
+        "Is a repair left to do?";
     store_degraded: Gauge = "cassmail_store_degraded",
         "1 while a data center does not respond, or does not yet have everything that was \
          acknowledged without it.",

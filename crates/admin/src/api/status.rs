@@ -154,6 +154,10 @@ pub enum AttentionKind {
     FetchingFails,
     SendingFails,
     StorageDegraded,
+    /// Names: Cassandra nodes that are dead, or fail their requests.
+    FailingCassandraNodes,
+    /// Replicas may lack data, or the roles have too few. Names: data centers.
+    IncompleteReplicas,
     /// Mail will soon be deferred. Names: Cassandra nodes.
     FillingDisks,
     /// Cassandra was not repaired in time.

@@ -346,12 +346,20 @@ mod tests {
 
     /// The alerts that other items cover, with the kinds of those items. `None` means that the
     /// headline or "running since" covers the alert.
-    const ELSEWHERE: [(&str, Option<AttentionKind>); 17] = [
+    const ELSEWHERE: [(&str, Option<AttentionKind>); 19] = [
         ("Down", None),
         ("NoMail", None),
         ("Restarts", None),
         ("StoreFull", Some(AttentionKind::StorageFull)),
         ("DiskFills", Some(AttentionKind::FillingDisks)),
+        (
+            "CassandraNodeFails",
+            Some(AttentionKind::FailingCassandraNodes),
+        ),
+        (
+            "ReplicasIncomplete",
+            Some(AttentionKind::IncompleteReplicas),
+        ),
         ("RepairOverdue", Some(AttentionKind::OverdueRepair)),
         ("Unreachable", Some(AttentionKind::StorageAway)),
         ("Degraded", Some(AttentionKind::StorageDegraded)),

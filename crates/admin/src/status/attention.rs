@@ -73,6 +73,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
 
     if is_of_server && by.rights.scopes.contains(&Scope::ServiceRead) {
         list.items.extend(mail_flow::items(api, &flow));
+        list.items.extend(cassandra::replica_items(api));
         list.process();
         name_trash(api, &mut list.items);
     }
@@ -127,6 +128,7 @@ pub(super) fn item(kind: Kind, sentence: String) -> AttentionItem {
             | Kind::SendingFails
             | Kind::FetchingFails
             | Kind::FailingPart
+            | Kind::FailingCassandraNodes
             | Kind::SilentNodes
             | Kind::HeldSenders
             | Kind::FullMailboxes

@@ -7,7 +7,7 @@ use super::attention::{item, named_item};
 use super::node_reports::NodeReport;
 use crate::api::cluster::DiskInfo;
 use crate::api::status::{AttentionItem, AttentionKind as Kind};
-use crate::control::CassandraCondition;
+use crate::control::{CassandraCondition, IncompleteReplicas, Topology};
 use crate::server::Api;
 
 /// A disk needs attention this many percentage points before mail stops.
@@ -114,6 +114,51 @@ pub(super) fn items(api: &Api, reports: &[NodeReport]) -> Vec<AttentionItem> {
         repair_item(&condition),
     ];
     items.into_iter().flatten().collect()
+}
+
+/// The items about failing nodes and missing replicas. They need no read of the store, and explain
+/// why it is away.
+pub(super) fn replica_items(api: &Api) -> Vec<AttentionItem> {
+    let Some(topology) = api.store_control.topology() else {
+        return Vec::new();
+    };
+
+    let mut items = Vec::from_iter(failing_nodes_item(&topology));
+    items.extend(topology.incomplete.iter().map(incomplete_item));
+    if let Some(remedy) = &api.monitoring.status.cassandra.lock().remedy_for_logins {
+        let sentence = "The keyspace system_auth does not have its replicas in this data center.";
+        items.push(with_remedy(
+            item(Kind::IncompleteReplicas, sentence.to_owned()),
+            remedy,
+        ));
+    }
+    items
+}
+
+fn failing_nodes_item(topology: &Topology) -> Option<AttentionItem> {
+    let names = topology.failing_nodes();
+    let words = [
+        "Cassandra node is down or cut off",
+        "Cassandra nodes are down or cut off",
+    ];
+    let item = named_item(
+        Kind::FailingCassandraNodes,
+        words,
+        &names,
+        names.len() as u64,
+    )?;
+
+    let remedy = "Start Cassandra there, or check its network: one more failure can stop the mail. \
+        A node that was away for three hours needs a full repair; after ten days, replace it.";
+    Some(with_remedy(item, remedy))
+}
+
+fn incomplete_item(center: &IncompleteReplicas) -> AttentionItem {
+    let sentence = format!("The replication has changed: {}.", center.problem);
+    AttentionItem {
+        names: vec![center.data_center.clone()],
+        ..with_remedy(item(Kind::IncompleteReplicas, sentence), &center.remedy)
+    }
 }
 
 fn disk_item(condition: &CassandraCondition) -> Option<AttentionItem> {

@@ -355,3 +355,41 @@ async fn a_node_with_a_wrong_clock_is_named_and_no_node_counts_as_silent() {
         }
     }
 }
+
+#[tokio::test]
+async fn failing_nodes_and_incomplete_replicas_are_named_also_while_the_store_is_away() {
+    let (api, _) = two_nodes();
+    let unused_center = DataCenterInfo {
+        replicas: Some(0),
+        ..data_center("dc3", false)
+    };
+    *api.store_control.topology.lock() = Some(Topology {
+        data_centers: vec![
+            data_center("dc1", true),
+            data_center("dc2", false),
+            unused_center,
+        ],
+        incomplete: vec![cassmail_admin::IncompleteReplicas {
+            data_center: "dc1".to_owned(),
+            problem: "the replicas may lack data".to_owned(),
+            remedy: "Repair them.".to_owned(),
+        }],
+        ..Topology::default()
+    });
+
+    for health in [None, Some(Health::Unreachable("no answer".to_owned()))] {
+        api.script.set_health(health);
+        assert_eq!(
+            item(&api, "failing_cassandra_nodes").await["names"],
+            json!(["dc2:9042"])
+        );
+        assert_eq!(
+            item(&api, "incomplete_replicas").await["remedy"],
+            "Repair them."
+        );
+    }
+
+    api.get("/metrics").await;
+    assert_eq!(api.metrics.store_failing_nodes.get(), 1);
+    assert_eq!(api.metrics.store_incomplete_data_centers.get(), 1);
+}

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use cassmail_admin::api::cluster::{CassandraNode, DataCenterInfo, DiskInfo};
 use cassmail_admin::{
-    CassandraCondition, ClusterInfo, ControlFuture, FormatInfo, Machine, MaintenanceFuture,
-    MaintenanceReport, NodeInfo, NodeState, ScrubInfo, StoreControl, Topology,
+    CassandraCondition, ClusterInfo, ControlFuture, FormatInfo, IncompleteReplicas, Machine,
+    MaintenanceFuture, MaintenanceReport, NodeInfo, NodeState, ScrubInfo, StoreControl, Topology,
 };
 use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
@@ -270,8 +270,15 @@ impl StoreControl for StoreMaintenance {
                     })
                     .collect(),
             });
+        let incomplete = seen.incomplete.iter().map(|center| IncompleteReplicas {
+            data_center: center.name.clone(),
+            problem: center.to_string(),
+            remedy: center.remedy.to_owned(),
+        });
+
         let figures = store.figures();
         Some(Topology {
+            incomplete: incomplete.collect(),
             data_centers: centers.collect(),
             is_cut: seen.is_cut,
             link_wait_ms: figures
@@ -317,6 +324,7 @@ async fn condition(store: &Cassandra) -> CassandraCondition {
             RepairState::Hidden(grant) => Err(grant),
             known => Ok(known == RepairState::Overdue),
         }),
+        remedy_for_logins: measured.remedy_for_logins,
         ..CassandraCondition::default()
     };
     let mut centers = store.topology().data_centers;

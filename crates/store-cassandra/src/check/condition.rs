@@ -1,16 +1,16 @@
-//! Measures what changes while a cluster ages: its disks, its clocks, and its last repair.
+//! Measures what changes while a cluster ages: its nodes, disks and clocks, and its last repair.
 //!
 //! Cassandra tells no client how full a disk is. The estimate here adds up what its disk usage
 //! guardrail counts, except for memtables, running compactions and files of other programs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join4};
 use scylla::client::session::Session;
 use scylla::cluster::Node;
 
-use super::{CheckedCluster, guardrails, nodes, repairs, settings};
+use super::{CheckedCluster, failing_nodes, guardrails, nodes, repairs, replication, settings};
 use crate::Options;
 use crate::cluster::node_query::{QueryError, grant, query_node};
 use crate::statements::node_queries;
@@ -22,6 +22,10 @@ pub struct ClusterCondition {
     pub nodes: BTreeMap<String, NodeCondition>,
     /// None if the cluster has not answered.
     pub repair: Option<RepairState>,
+    /// The addresses of the nodes that accept connections, but fail their requests.
+    pub failing_nodes: BTreeSet<String>,
+    /// What to do if the keyspace of the roles lacks replicas in this data center.
+    pub remedy_for_logins: Option<String>,
 }
 
 /// The state of a Cassandra node.
@@ -60,10 +64,18 @@ pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCond
             .map(|node| measure_node(session, options, node)),
     );
     let cluster = CheckedCluster { session, options };
-    let (conditions, is_overdue) = join(measurements, repairs::is_overdue(&cluster)).await;
+    let (conditions, is_overdue, failing_nodes, remedy_for_logins) = join4(
+        measurements,
+        repairs::is_overdue(&cluster),
+        failing_nodes::find(session, options),
+        replication::remedy_for_logins(&cluster),
+    )
+    .await;
 
     ClusterCondition {
         nodes: conditions.into_iter().flatten().collect(),
+        failing_nodes,
+        remedy_for_logins,
         repair: match is_overdue {
             Ok(false) => Some(RepairState::InTime),
             Ok(true) => Some(RepairState::Overdue),

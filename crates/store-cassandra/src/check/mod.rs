@@ -7,6 +7,7 @@
 
 mod clocks;
 pub(crate) mod condition;
+mod failing_nodes;
 mod guardrails;
 mod nodes;
 pub(crate) mod readiness;

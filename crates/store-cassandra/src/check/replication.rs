@@ -134,6 +134,25 @@ fn alter(keyspace: &str, sizes: &BTreeMap<&str, usize>) -> String {
     )
 }
 
+/// What to do if the failure of one node can make the roles unreadable; none if it cannot, or if
+/// the cluster does not answer.
+pub(super) async fn remedy_for_logins(cluster: &CheckedCluster<'_>) -> Option<String> {
+    let state = cluster.session.get_cluster_state();
+    let nodes = state.get_nodes_info();
+    if cluster.options.login.is_none() || nodes.len() == 1 {
+        return None;
+    }
+
+    // Each data center reports for itself.
+    let center = &cluster.options.data_center;
+    let size = nodes
+        .iter()
+        .filter(|node| node.datacenter.as_ref() == Some(center))
+        .count();
+    let map = replication(cluster, "system_auth").await.ok()??;
+    of_logins(&map, &BTreeMap::from([(center.as_str(), size)])).remedy
+}
+
 pub(super) fn of_logins(map: &Replicas, sizes: &BTreeMap<&str, usize>) -> Finding {
     let about = "system_auth";
     let is_few = |(&center, &size): (&&str, &usize)| replicas(map, center) < size.min(MIN_REPLICAS);

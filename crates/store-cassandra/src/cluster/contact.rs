@@ -20,10 +20,15 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Phrases in the driver's errors, each with its explanation. The driver has no types for them.
-const REFUSALS: [(&str, &str); 5] = [
+const REFUSALS: [(&str, &str); 6] = [
     (
         NO_LOGIN,
         "Cassandra requires a login (store.cassandra.user and password_file)",
+    ),
+    (
+        "Unable to perform auth",
+        "Cassandra cannot read its roles: too few nodes of this data center respond, or the \
+         keyspace system_auth lacks replicas here",
     ),
     ("password are incorrect", REFUSED_LOGIN),
     ("not permitted to log in", REFUSED_LOGIN),
@@ -39,7 +44,7 @@ const REFUSALS: [(&str, &str); 5] = [
 const NO_LOGIN: &str = "Authentication is required";
 const REFUSED_LOGIN: &str = "Cassandra refuses the login (store.cassandra.user and password_file)";
 
-/// Which password or certificate is refused, according to the text of an error.
+/// Why a login or a certificate is refused, according to the text of an error.
 pub(super) fn refusal(error: &str) -> Option<&'static str> {
     REFUSALS
         .iter()

@@ -64,9 +64,22 @@ pub(crate) async fn query_node<R>(
 where
     R: for<'f, 'm> DeserializeRow<'f, 'm>,
 {
+    query_node_at(Consistency::One, session, node, text).await
+}
+
+/// Lets this node coordinate a query at a level; returns all rows.
+pub(crate) async fn query_node_at<R>(
+    level: Consistency,
+    session: &Session,
+    node: &Arc<Node>,
+    text: &str,
+) -> Result<Vec<R>, QueryError>
+where
+    R: for<'f, 'm> DeserializeRow<'f, 'm>,
+{
     let only = NodeIdentifier::Node(Arc::clone(node));
     let profile = ExecutionProfile::builder()
-        .consistency(Consistency::One)
+        .consistency(level)
         .request_timeout(Some(QUERY_TIMEOUT))
         .load_balancing_policy(SingleTargetLoadBalancingPolicy::new(only, None))
         .build();

@@ -19,7 +19,7 @@ use crate::{Cassandra, ClusterCondition, IncompleteCenter};
 pub struct DataCenter {
     /// The replicas of the keyspace; none if its strategy does not name data centers.
     pub replicas: Option<usize>,
-    /// The addresses of its nodes, and whether this process has a connection to each.
+    /// The addresses of its nodes, and whether each serves this process.
     pub nodes: BTreeMap<String, bool>,
 }
 
@@ -51,7 +51,14 @@ impl Cassandra {
     /// The cluster as this process sees it now.
     pub fn topology(&self) -> Topology {
         let session = &self.core.session;
-        let data_centers = session.connection().topology();
+        let mut data_centers = session.connection().topology();
+        for (address, is_up) in data_centers
+            .values_mut()
+            .flat_map(|center| &mut center.nodes)
+        {
+            *is_up &= !self.core.failing_nodes.lock().contains(address);
+        }
+
         let is_missed = |center: &DataCenter| center.replicas != Some(0) && center.is_away();
         Topology {
             // The breaker stays closed if Cassandra knows that replicas are down, and says so at
@@ -67,7 +74,12 @@ impl Cassandra {
 
     /// Asks the Cassandra nodes about their disks, clocks and repairs.
     pub async fn condition(&self) -> ClusterCondition {
-        self.core.session.connection().condition().await
+        let condition = self.core.session.connection().condition().await;
+        self.core
+            .failing_nodes
+            .lock()
+            .clone_from(&condition.failing_nodes);
+        condition
     }
 }
 

@@ -118,6 +118,8 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded
+        | Kind::FailingCassandraNodes
+        | Kind::IncompleteReplicas
         | Kind::FillingDisks
         | Kind::OverdueRepair
         | Kind::WrongClocks
