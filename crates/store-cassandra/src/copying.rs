@@ -31,8 +31,11 @@ impl From<Taken> for LeaseError {
 
 impl Cassandra {
     /// Leases the store for a copy, unless a scrub or another copy has it.
+    ///
+    /// From then on the store needs all data centers: a copy ends before it could heal one.
     pub async fn lease_for_copy(&self) -> Result<CopyLease, LeaseError> {
         let lease = self.core.lease(ExclusiveJob::Copy, random()?).await??;
+        self.core.session.require_all_centers();
         Ok(CopyLease(lease))
     }
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use cassmail_mail::{Clock, Moment};
@@ -73,6 +73,8 @@ pub(crate) struct CqlSession {
     pub(crate) window: Arc<Window>,
     pub(crate) commit_logs: CommitLogs,
     pub(crate) replicas: ReplicaGuard,
+    /// See [`CqlSession::require_all_centers`].
+    requires_all_centers: AtomicBool,
 }
 
 /// Statements that are sent as one request: several are a batch, all of one partition.
@@ -100,6 +102,7 @@ impl CqlSession {
             sent: Cql::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
             breaker: Breaker::default(),
             window: Arc::default(),
+            requires_all_centers: AtomicBool::new(false),
             commit_logs: CommitLogs::new(options),
         };
         let session = Arc::new(session);
@@ -150,6 +153,16 @@ impl CqlSession {
 
     pub(crate) fn has_other_centers(&self) -> bool {
         self.connection.has_other_centers()
+    }
+
+    /// From now on no write falls back, and each read asks a quorum in every data center, which
+    /// repairs it. So whatever this process finds or writes is everywhere.
+    pub(crate) fn require_all_centers(&self) {
+        self.requires_all_centers.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn requires_all_centers(&self) -> bool {
+        self.requires_all_centers.load(Ordering::Relaxed) && self.has_other_centers()
     }
 
     /// Reads all rows with the statement's own profile.
@@ -262,6 +275,11 @@ impl CqlSession {
         row: &BoundRow,
         from: PagingState,
     ) -> Result<Page, ExecutionError> {
+        let profile = if self.requires_all_centers() && profile != ConsistencyProfile::Proof {
+            ConsistencyProfile::Heal
+        } else {
+            profile
+        };
         let profile = self.replicas.level_for(profile).await?;
 
         self.count(cql);

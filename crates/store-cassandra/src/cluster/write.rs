@@ -79,7 +79,9 @@ impl CqlSession {
             return Ok(Reach::Everywhere);
         };
         let level = first.profile();
-        let may_fall_back = level == ConsistencyProfile::Write && fallback == Fallback::Allowed;
+        let may_fall_back = level == ConsistencyProfile::Write
+            && fallback == Fallback::Allowed
+            && !self.requires_all_centers();
         let request = WriteRequest {
             verb,
             deadline,
