@@ -7,7 +7,7 @@ use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::copy_store::{CopyStore, open_for_copy};
 use cassmail_server::{data_folder, paths, print, store_owner};
 use cassmail_store::Timeout;
-use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy_pass};
+use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, clear_mark, copy_pass};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
@@ -19,6 +19,9 @@ const MAX_CONCURRENT_MESSAGES: usize = 16;
 
 /// Time between two updates of the progress bar.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The line after which the manual lets a server start on the target.
+const VERIFIED: &str = "verified: the target has everything";
 
 /// Which end of the copy a store is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,30 +49,60 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
         return Err(Failure::unavailable(error));
     }
     runtime.block_on(async {
-        let source = open(&what.from, CopySide::Source).await?;
-        let target = match open(&what.to, CopySide::Target).await {
+        let mut source = open(&what.from, CopySide::Source).await?;
+        let mut target = match open(&what.to, CopySide::Target).await {
             Ok(target) => target,
             Err(failure) => {
                 source.close().await?;
                 return Err(failure);
             }
         };
-        warn(what);
-        let copied = copy_until_interrupted(&source, &target, what.pass).await;
-        if what.pass == Some(Pass::Last)
-            && copied.as_ref().is_ok_and(|it| it.faults.is_empty())
-            && let Err(error) = source.retire(&what.to.to_string())
-        {
-            print::remark(format!(
-                "warning: the source is not marked as moved: {error}"
-            ));
-        }
-        let closed = target.close().await;
-        source.close().await?;
-        let copied = copied?;
-        closed?;
-        print_report(&copied, what.pass)
+
+        let copied = copy_and_report(&mut source, &mut target, what).await;
+        let target_closed = target.close().await;
+        let source_closed = source.close().await;
+        copied.and(target_closed).and(source_closed)
     })
+}
+
+/// Reports before anything is closed: no failure may hide that the source has been retired.
+async fn copy_and_report(
+    source: &mut CopyStore,
+    target: &mut CopyStore,
+    what: &CopyArgs,
+) -> Outcome {
+    let is_last = what.pass == Some(Pass::Last);
+    let target_name = what.to.to_string();
+    if is_last && source.has_moved_to(target, &target_name).await? {
+        clear_mark(&*target.store)
+            .await
+            .map_err(Failure::unavailable)?;
+        print::remark("the last pass has ended already, so nothing was copied");
+        print::data(VERIFIED);
+        return Ok(());
+    }
+
+    for (store, name) in [(&mut *source, &what.from), (&mut *target, &what.to)] {
+        store
+            .lock()
+            .await
+            .map_err(|failure| failure.about(&format!("{name}:")))?;
+    }
+    warn(what);
+    let copied = copy_until_interrupted(source, target, what.pass).await?;
+
+    if is_last
+        && copied.faults.is_empty()
+        && let Err(error) = source.retire(&target_name)
+    {
+        print::remark(format!(
+            "warning: the source is not marked as moved: {error}"
+        ));
+    }
+    if copied.may_be_marked {
+        print::remark("warning: the target may refuse commands until its first server has started");
+    }
+    print_report(&copied, what.pass)
 }
 
 /// Opens one of the two stores. Fails if a server has the embedded store open.
@@ -240,7 +273,7 @@ fn print_report(copied: &CopyReport, pass: Option<Pass>) -> Outcome {
                 "never copied: audit log, message trace, traffic counts, and the correspondents \
                  that greylisting and vacation replies know",
             );
-            print::data("verified: the target has everything");
+            print::data(VERIFIED);
             Ok(())
         }
         faults => Err(Failure::failed(anyhow::anyhow!(

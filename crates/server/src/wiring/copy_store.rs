@@ -11,7 +11,7 @@ use cassmail_config::Settings;
 use cassmail_mail::UnixTime;
 use cassmail_net::ProcessClock;
 use cassmail_store::Store;
-use cassmail_store::copy::{CopyPass, clear_mark};
+use cassmail_store::copy::{CopyPass, clear_mark, has_move_ended};
 use cassmail_store_cassandra::{CopyLease, LeaseError};
 use cassmail_telemetry::event;
 
@@ -19,6 +19,7 @@ use super::cluster::MissingSchema;
 use super::store_maintenance::{StoreByKind, StoreMaintenance};
 use super::{OpenStore, open_store};
 use crate::exit::{Failure, Outcome};
+use crate::print;
 
 /// The file that marks a backup until a server uses it. Contains the time of the backup, in
 /// microseconds since 1970.
@@ -106,6 +107,20 @@ impl CopyStore {
         fs::write(self.maintenance.data_dir.join(MOVED_FILE), target)
     }
 
+    /// Whether a last pass from this source to the target of this name has ended, and no server has
+    /// used the source since.
+    pub async fn has_moved_to(&self, target: &Self, name: &str) -> Outcome<bool> {
+        let moved_to = fs::read_to_string(self.maintenance.data_dir.join(MOVED_FILE));
+        match &self.maintenance.store {
+            StoreByKind::Embedded(source) if moved_to.is_ok_and(|moved_to| moved_to == name) => {
+                has_move_ended(&*target.store, source.id())
+                    .await
+                    .map_err(Failure::unavailable)
+            }
+            _ => Ok(false),
+        }
+    }
+
     /// Fails if a server uses this target: a pass would remove the mail that the server accepts.
     pub async fn check_unused(&self) -> Outcome {
         let nodes = self
@@ -124,6 +139,15 @@ impl CopyStore {
                 node.id
             ))),
         }
+    }
+
+    /// Keeps scrubs and other copies away. On Cassandra, this needs all data centers.
+    pub async fn lock(&mut self) -> Outcome {
+        if let StoreByKind::Cassandra(store) = &self.maintenance.store {
+            let lease = store.lease_for_copy().await.map_err(Failure::unavailable)?;
+            self.lease = Some(tokio::sync::Mutex::new(lease));
+        }
+        Ok(())
     }
 
     /// Renews the lock, and returns when another process has taken it.
@@ -146,35 +170,25 @@ impl CopyStore {
 
     /// Releases the lock and closes the store.
     pub async fn close(self) -> Outcome {
-        let release_result = match self.lease {
-            Some(lease) => lease.into_inner().release().await,
-            None => Ok(()),
-        };
-        self.store.close().await.map_err(Failure::unavailable)?;
-        release_result.map_err(Failure::unavailable)
+        if let Some(lease) = self.lease
+            && lease.into_inner().release().await.is_err()
+        {
+            print::remark(
+                "warning: the lock of the copy was not released; it expires within five minutes",
+            );
+        }
+        self.store.close().await.map_err(Failure::unavailable)
     }
 }
 
-/// Opens a store for a copy.
+/// Opens a store for a copy. Call [`CopyStore::lock`] before it begins.
 pub async fn open_for_copy(settings: &Settings) -> Outcome<CopyStore> {
     let OpenStore {
         store, maintenance, ..
     } = open_store(settings, MissingSchema::Refuse).await?;
-
-    let lease = match &maintenance.store {
-        StoreByKind::Cassandra(cassandra) => match cassandra.lease_for_copy().await {
-            Ok(lease) => Some(tokio::sync::Mutex::new(lease)),
-            Err(error) => {
-                store.close().await.map_err(Failure::unavailable)?;
-                return Err(Failure::unavailable(error));
-            }
-        },
-        StoreByKind::Memory | StoreByKind::Embedded(_) => None,
-    };
-
     Ok(CopyStore {
         store,
         maintenance,
-        lease,
+        lease: None,
     })
 }

@@ -212,9 +212,8 @@ impl Scrub {
         Box::pin(async move {
             let mut run = Run::begin(&self.core, options).await?;
             let done = run.walk_all(progress).await;
-            let released = run.release().await;
+            run.release().await;
             done?;
-            released?;
             Ok(run.report)
         })
     }
@@ -306,16 +305,19 @@ impl<'a> Run<'a> {
             rows: 0,
         };
         if let Err(error) = run.find_begin().await {
-            run.release().await?;
+            run.release().await;
             return Err(error);
         }
         Ok(run)
     }
 
-    async fn release(&mut self) -> StoreResult<()> {
-        match self.lease.take() {
-            Some(lease) => lease.release().await,
-            None => Ok(()),
+    /// A failure must not hide the report of what was deleted. The lease expires by itself.
+    async fn release(&mut self) {
+        if let Some(lease) = self.lease.take()
+            && let Err(error) = lease.release().await
+        {
+            let text = "lock of the scrub not released, it expires within five minutes";
+            tracing::warn!(event = crate::MAINTAINED, ?error, "{text}");
         }
     }
 

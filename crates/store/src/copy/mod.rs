@@ -34,7 +34,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 
 use self::passes::Mirror;
-pub use self::passes::{CopyPass, clear_mark, is_marked};
+pub use self::passes::{CopyPass, clear_mark, has_move_ended, is_marked};
 pub use self::progress::{Progress, ProgressSnapshot};
 pub use self::report::{CopyError, CopyFault, CopyReport, MessageFault, PassRefusal};
 pub use self::transfer::return_path;
@@ -99,9 +99,9 @@ pub fn copy_pass<'a>(
             report: Mutex::default(),
         };
         copier.copy_all().await?;
-        let report = copier.report.into_inner();
+        let mut report = copier.report.into_inner();
         if let Some(mirror) = mirror {
-            mirror.end(&**target, &report.faults).await?;
+            mirror.end(&**target, &mut report).await?;
         }
         Ok(report)
     })

@@ -7,7 +7,7 @@
 
 use cassmail_mail::{MessageId, UnixTime};
 
-use super::{Copier, CopyError, CopyFault, MessageFault, PassRefusal};
+use super::{Copier, CopyError, CopyFault, CopyReport, MessageFault, PassRefusal};
 use crate::{ListedKind, RecordKind, Store, StoreResult};
 
 /// The target's record with the ID of the source.
@@ -16,6 +16,8 @@ const MARK: &str = "copy/source";
 const BEGUN: &str = "copy/begun";
 /// The target's record with the [`CopyPass::as_of`] of the latest pass that verified its messages.
 const VERIFIED: &str = "copy/verified";
+/// The target's record with the ID of the source whose last pass has verified everything.
+const ENDED: &str = "copy/ended";
 
 /// One pass of a move.
 #[derive(Debug, Clone, Copy)]
@@ -87,7 +89,7 @@ impl Mirror {
     pub(super) async fn end(
         self,
         target: &dyn Store,
-        faults: &[CopyFault],
+        report: &mut CopyReport,
     ) -> Result<(), CopyError> {
         self.check_mark(target).await?;
 
@@ -95,12 +97,14 @@ impl Mirror {
             CopyFault::Message { what, .. } => *what == MessageFault::DifferentBytes,
             _ => false,
         };
-        if !faults.iter().any(differs) {
+        if !report.faults.iter().any(differs) {
             write_number(target, VERIFIED, self.pass.as_of.as_micros().into()).await?;
         }
 
-        if self.pass.is_last && faults.is_empty() {
-            clear_mark(target).await.map_err(CopyError::Target)?;
+        if self.pass.is_last && report.faults.is_empty() {
+            write_number(target, ENDED, self.pass.source).await?;
+            // A write that fails may still take effect, and then no pass could be repeated.
+            report.may_be_marked = clear_mark(target).await.is_err();
         }
         Ok(())
     }
@@ -127,6 +131,11 @@ impl Copier<'_> {
 /// Whether a store is the target of a move, and waits for its last pass.
 pub async fn is_marked(store: &dyn Store) -> StoreResult<bool> {
     Ok(read_number(store, MARK).await?.is_some())
+}
+
+/// Whether the last pass from this source has verified everything in a store.
+pub async fn has_move_ended(store: &dyn Store, source: u128) -> StoreResult<bool> {
+    Ok(read_number(store, ENDED).await? == Some(source))
 }
 
 /// Clears the mark, so that no later pass changes the store. Returns whether it had a mark.

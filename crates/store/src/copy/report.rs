@@ -32,6 +32,8 @@ pub struct CopyReport {
     pub trashed: u64,
     /// Accounts whose trash cannot be counted.
     pub damaged_trash: Vec<Address>,
+    /// Whether a last pass has failed to clear the mark of the target, which a server then does.
+    pub may_be_marked: bool,
     /// Everything that differs in the target.
     pub faults: Vec<CopyFault>,
 }
