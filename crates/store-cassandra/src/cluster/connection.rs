@@ -68,7 +68,7 @@ pub trait Connection: Send + Sync {
     /// Whether writes to the keyspace go through the commit log, as far as is known.
     fn has_durable_writes(&self) -> bool;
 
-    /// Asks each node for its setting `commitlog_sync`; the answers by the addresses of the nodes.
+    /// Asks each node with replicas for `commitlog_sync`; the answers by their addresses.
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>>;
 }
 

@@ -233,7 +233,11 @@ impl Connection for Driver {
     fn commit_log_modes(&self) -> BoxFuture<'_, Vec<(String, Result<String, QueryError>)>> {
         Box::pin(async {
             let state = self.session.get_cluster_state();
-            let nodes = state.get_nodes_info();
+            // Nodes without replicas acknowledge nothing.
+            let replicas = self.replica_nodes();
+            let mut nodes = state.get_nodes_info().to_vec();
+            nodes.retain(|node| replicas.contains_key(&node.host_id.to_string()));
+
             let modes = join_all(nodes.iter().map(|node| self.commit_log_mode(node))).await;
             let addresses = nodes.iter().map(|node| node.address.to_string());
             addresses.zip(modes).collect()
