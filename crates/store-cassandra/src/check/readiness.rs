@@ -22,6 +22,8 @@ pub struct Readiness {
     pub obstacles: Vec<Finding>,
     /// All other warnings and failures.
     pub findings: Vec<Finding>,
+    /// Whether any finding is about a setting of `cassandra.yaml`.
+    pub lacks_settings: bool,
 }
 
 /// Checks a cluster for a keyspace with the `wanted` replication; if that is empty, chooses one.
@@ -50,6 +52,7 @@ pub async fn check_readiness(
         replication: wanted,
         obstacles: unsupported_versions,
         findings: Vec::new(),
+        lacks_settings: false,
     };
     // An unsupported database would fail all of the following queries.
     if !readiness.obstacles.is_empty() {
@@ -57,7 +60,9 @@ pub async fn check_readiness(
     }
 
     for topic in node_topics(&session, options, &queried) {
+        let is_of_settings = [COMMIT_LOG_TOPIC, "hints", "guardrails"].contains(&topic.name);
         for mut finding in topic.findings {
+            readiness.lacks_settings |= is_of_settings && finding.state != State::Ok;
             // Judge the commit log as a new store does at startup, even if a node hides its mode.
             if topic.name == COMMIT_LOG_TOPIC && finding.state != State::Ok {
                 finding.state = match options.commit_log {

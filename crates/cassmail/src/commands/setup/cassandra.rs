@@ -74,6 +74,12 @@ impl Cluster {
             .into_iter()
             .partition(|finding| finding.state == State::Failed);
         print_findings(&warnings);
+        if cluster.readiness.lacks_settings {
+            print::remark(
+                "/usr/share/cassmail/cassandra/cassandra.yaml has all settings that cassmail \
+                 advises; see \"Settings of Cassandra\" in docs/manual/cassandra.md",
+            );
+        }
 
         if obstacles.is_empty() {
             match runtime.block_on(cluster.read_keyspace()) {
