@@ -121,7 +121,7 @@ fn print_recount(recounted: RecountReport) {
         return;
     }
     print::data(format!(
-        "quotas: {} mailboxes counted, {} usage figures wrong, {} full",
+        "quotas: {} mailboxes counted, {} usage figures behind, {} full",
         recounted.counted, recounted.corrected, recounted.full
     ));
 }
