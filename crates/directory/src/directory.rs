@@ -130,6 +130,8 @@ pub struct Directory {
     first_postmaster: Arc<LookupCache<Option<Address>, ()>>,
     /// Locked during the search for `first_postmaster`, so that clients share one search.
     postmaster_search: Arc<Mutex<()>>,
+    /// The domain that has last shown that the store has any.
+    any_domain: Arc<parking_lot::Mutex<Option<Domain>>>,
     can_forward: bool,
 }
 
@@ -153,6 +155,7 @@ impl Directory {
             first_postmaster: Arc::new(LookupCache::new(options.cache_ttl.all(POSTMASTER_TTL))),
             inbound_rules: Arc::new(parking_lot::Mutex::new(RulesCache::new())),
             postmaster_search: Arc::default(),
+            any_domain: Arc::default(),
             can_forward: false,
             options,
         }

@@ -241,6 +241,8 @@ fn a_domain_added_to_a_running_server_receives_mail() {
         let answers = talk(address, lines);
         answers.lines().rev().nth(1).unwrap().to_owned()
     };
+    assert!(rcpt().starts_with("451 4.3.5 "), "{}", rcpt());
+    server.run(&["domain", "add", "other.example"]).done();
     assert!(rcpt().starts_with("550 5.7.1 "), "{}", rcpt());
     server.run(&["domain", "add", "here.example"]).done();
     assert!(rcpt().starts_with("550 5.1.1 "), "{}", rcpt());

@@ -37,6 +37,20 @@ impl Directory {
         Ok(entry)
     }
 
+    /// Whether any domain is served. Lists them only if the one that it has found before is gone.
+    pub async fn has_domains(&self) -> StoreResult<bool> {
+        let known = self.any_domain.lock().clone();
+        if let Some(name) = known
+            && self.cached_domain(&name).await?.is_some()
+        {
+            return Ok(true);
+        }
+
+        let entries = self.store.list_records::<DomainEntry>().await?;
+        *self.any_domain.lock() = entries.first().map(|entry| entry.name.clone());
+        Ok(!entries.is_empty())
+    }
+
     /// The aliases of a domain, in their canonical spelling. It examines all domains, so it is not
     /// for every mail.
     pub async fn aliases_of_domain(&self, domain: &Domain) -> StoreResult<Vec<Domain>> {

@@ -95,7 +95,7 @@ impl SmtpHandler {
         let (Some(check), Some(open), Recipient::Mailbox(address)) =
             (service.recipient_check(), open, recipient)
         else {
-            return Err(RecipientRefusal::NotLocal);
+            return Err(self.refuse_relay().await);
         };
         let outbound = service.outbound.get();
         if outbound.is_some_and(|outbound| outbound.is_suppressed(address)) {
@@ -108,6 +108,19 @@ impl SmtpHandler {
         let checked = self.check_domain(check, address.domain()).await;
         checked.map_err(RecipientRefusal::Remote)?;
         Ok(Destinations::remote(address.clone()))
+    }
+
+    /// Refuses a recipient whose domain is not served. A store without any domain is being set up
+    /// or restored, and the mail is probably its own, so the sender has to try again.
+    async fn refuse_relay(&mut self) -> RecipientRefusal {
+        match self.service.directory.has_domains().await {
+            Ok(true) => RecipientRefusal::NotLocal,
+            Ok(false) => RecipientRefusal::NoDomains,
+            Err(error) => {
+                self.store_failed(&error);
+                RecipientRefusal::Fault
+            }
+        }
     }
 
     /// Whether the mail of a user is held, since their password was probably stolen.

@@ -418,6 +418,16 @@ impl Reply {
         Self::never(50, (7, 1), "Relay access denied").because(RejectReason::NotLocal)
     }
 
+    /// RFC 3463 3.4: the system is not configured to accept this message.
+    pub(crate) fn no_domains() -> Self {
+        Self::try_later(
+            51,
+            (3, 5),
+            "This server has no domains yet, try again later",
+        )
+        .because(RejectReason::NotLocal)
+    }
+
     /// RFC 3463 3.8: the sender may not write to this list.
     pub(crate) fn login_required_for_recipient() -> Self {
         Self::never(
@@ -631,6 +641,7 @@ mod tests {
             Reply::not_your_address,
             Reply::unknown_recipient,
             Reply::not_local,
+            Reply::no_domains,
             Reply::cannot_send_there,
             Reply::unknown_domain,
             Reply::domain_without_mail,

@@ -79,6 +79,7 @@ pub(super) fn reply_to(refusal: RecipientRefusal, recipient: &Recipient) -> Repl
     match refusal {
         RecipientRefusal::Unknown => Reply::unknown_recipient(),
         RecipientRefusal::NotLocal => Reply::not_local(),
+        RecipientRefusal::NoDomains => Reply::no_domains(),
         RecipientRefusal::Disabled => Reply::disabled_recipient(),
         RecipientRefusal::Restricted => Reply::login_required_for_recipient(),
         RecipientRefusal::Blocked => {
