@@ -143,12 +143,18 @@ impl Directory {
             Some(ttl) => options.cache_ttl.all(ttl),
             None => options.cache_ttl,
         };
+        // A shared store can miss a domain in the seconds after its replication has changed.
+        let foreign_ttl = match store.address_ttl() {
+            Some(ttl) => options.cache_ttl.all(options.cache_ttl.domain.min(3 * ttl)),
+            None => domain_ttl,
+        };
+
         Self {
             store,
             clock,
             recipients: Arc::new(LookupCache::new(address_ttl)),
             owners: Arc::new(LookupCache::new(address_ttl)),
-            foreign: Arc::new(LookupCache::new(domain_ttl)),
+            foreign: Arc::new(LookupCache::new(foreign_ttl)),
             domain_table: Arc::default(),
             domains: Arc::new(LookupCache::new(domain_ttl)),
             sending_limits: Arc::new(LookupCache::new(options.cache_ttl)),
