@@ -566,6 +566,7 @@ impl Cql {
             Self::PutDue => (Self::ReadDue, &[0, 1]),
             Self::PutQueueMark | Self::PutTaken => (Self::ReadQueueMark, &[0]),
             Self::PutWorker => (Self::ReadWorker, &[0]),
+            Self::PutMeta => (Self::ReadMeta, &[0]),
             Self::PutMirror => (Self::ReadPacked, &[0]),
             Self::PutItem => (Self::ReadItems, &[0]),
             Self::PutAdmin => (Self::ReadAdmin, &[0, 1]),
@@ -800,7 +801,7 @@ mod tests {
             assert_eq!(key, bound(read.text()), "{cql:?}");
             healed += 1;
         }
-        assert_eq!(healed, 47);
+        assert_eq!(healed, 48);
     }
 
     #[test]

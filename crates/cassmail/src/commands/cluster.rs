@@ -133,8 +133,15 @@ pub(crate) async fn defer(target: &Target, what: Switch) -> Outcome {
         .await
         .map_err(cluster::open_failure)?;
     let done = store.defer_mail(what == Switch::On).await;
+    let lagging = store.lagging_data_centers();
     store.close().await.map_err(Failure::unavailable)?;
     done.map_err(Failure::unavailable)?;
+
+    if let Some(names) = lagging {
+        print::remark(format!(
+            "warning: the nodes in data center {names} may not learn of this; repeat it there"
+        ));
+    }
     print::data(match what {
         Switch::On => {
             "new mail is deferred on all nodes within 30 seconds (452, senders try again); to \

@@ -80,6 +80,13 @@ fn with_client_of(
         let (done, warning) = with_cut_warning(work(client, connection.settings.clone())).await;
         if let Some(warning) = warning {
             print::remark(format!("warning: {warning}"));
+            // What is left to heal is in the memory of the process that has opened the store.
+            if connection.opened.get().is_some() {
+                print::remark(
+                    "no server on this machine will carry the change there; when all data \
+                     centers are back, run: cassmail scrub --heal",
+                );
+            }
         }
         let closed = connection.close().await;
         done?;
