@@ -1,6 +1,8 @@
 //! Reads the recommended settings from `deploy/cassandra`: lines that keep a node from starting, or
 //! a role with too few permissions, are noticed here first.
 
+use super::cql::OPERATOR;
+
 /// Lines for `cassandra.yaml`.
 pub(super) fn yaml() -> &'static str {
     include_str!("../../../../deploy/cassandra/cassandra.yaml")
@@ -12,11 +14,13 @@ pub(super) fn java() -> impl Iterator<Item = &'static str> {
     lines.filter(|line| line.starts_with('-'))
 }
 
-/// The statements that create cassmail's role and grant its permissions, with this password.
+/// The statements that create the superuser, and cassmail's role with this password.
 pub(super) fn roles(password: &str) -> String {
     let lines = include_str!("../../../../deploy/cassandra/role.cql").lines();
     let statements: String = lines.filter(|line| !line.starts_with("--")).collect();
-    statements.replace("'SECRET'", &format!("'{password}'"))
+    statements
+        .replace("YOURS", &format!("'{OPERATOR}'"))
+        .replace("'SECRET'", &format!("'{password}'"))
 }
 
 #[cfg(test)]
@@ -32,8 +36,8 @@ mod tests {
     fn the_role_gets_the_password_and_has_no_more_rights_than_it_needs() {
         let statements = split(&roles("word"));
         let made = "CREATE ROLE cassmail WITH PASSWORD = 'word' AND LOGIN = true";
-        assert_eq!(statements[0], made);
-        let grants = &statements[1..];
+        assert_eq!(statements[1], made);
+        let grants = &statements[2..];
         assert!(grants.iter().all(|grant| grant.starts_with("GRANT ")));
     }
 

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 
 use super::ROLE;
 use super::cluster::Cluster;
-use super::cql::{Connection, OPERATOR, split};
+use super::cql::{Connection, split};
 use super::deadline::{Attempt, wait};
 use super::deployed;
 use super::layout::Layout;
@@ -139,15 +139,9 @@ pub(super) fn replication(layout: Layout) -> String {
     format!("{{'class': 'NetworkTopologyStrategy'{centers}}}")
 }
 
-/// Creates the role of this program, then that of cassmail as in the manual. Waits until every node
-/// grants its permissions.
+/// Creates the roles as in the manual. Waits until every node grants their permissions.
 pub(super) fn make_roles(cluster: &Cluster, nodes: &[usize]) -> Result<()> {
     let mut connection = connect(cluster, 1)?;
-    let operator = format!(
-        "CREATE ROLE IF NOT EXISTS {OPERATOR} \
-         WITH PASSWORD = '{OPERATOR}' AND LOGIN = true AND SUPERUSER = true"
-    );
-    connection.query(&operator, "ONE")?;
     // The role may be left from a failed start.
     connection.query(&format!("DROP ROLE IF EXISTS {ROLE}"), "ONE")?;
     for statement in split(&deployed::roles(ROLE)) {

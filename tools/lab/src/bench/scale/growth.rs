@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use serde::{Deserialize, Serialize};
-use xtask::command::say;
+use xtask::command::{output, say};
 
 use super::Experiment;
 use super::cluster::{Cluster, Plan, RUN_TIMEOUT};
@@ -95,8 +95,9 @@ fn watch(cluster: &Cluster, ledger: &Ledger, name: &str, step: Step) -> Result<S
     })
 }
 
-/// The last step of the manual: starts cassmail in the new data center, and sends mail to it.
+/// The last steps of the manual: starts cassmail in the new data center, and sends mail to it.
 fn use_new_center(cluster: &mut Cluster, place: &Place, ledger: &Ledger) -> Result<()> {
+    output(cluster.nodes.command(0, &["store", "confirm-replicas"])?)?;
     cluster.add_server(place, "dc2")?;
     let ports = cluster.smtp();
     let words = format!("--count {MAILBOXES} --connections 4");

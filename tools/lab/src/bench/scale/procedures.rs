@@ -1,4 +1,4 @@
-//! The steps of docs/manual/cassandra-operation.md that add a node, remove one, and add a data
+//! The steps of docs/manual/cassandra-growth.md that add a node, remove one, and add a data
 //! center. A test compares their commands with the manual.
 
 use anyhow::{Context as _, Result};
@@ -117,16 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn the_steps_have_exactly_the_commands_of_the_manual() {
-        let manual =
-            std::fs::read_to_string(root().join("docs/manual/cassandra-operation.md")).unwrap();
-        let (_, rest) = manual.split_once("### Add a Cassandra node\n").unwrap();
-        let (procedures, _) = rest.split_once("### Remove a data center\n").unwrap();
-        let code = procedures.lines().filter(|line| line.starts_with("    "));
-        let documented: Vec<&str> = code
-            .map(|line| line.trim_start_matches([' ', '$']))
-            .collect();
-        let steps = STEPS.iter().flat_map(|(_, step)| commands(*step));
-        assert_eq!(steps.collect::<Vec<_>>(), documented);
+    fn each_command_is_in_the_manual_or_in_the_script_that_it_calls() {
+        let read = |file| std::fs::read_to_string(root().join(file)).unwrap();
+        let script =
+            read("deploy/cassandra/cassmail-cassandra").replace("\"$keyspace\"", "cassmail");
+        let documented = read("docs/manual/cassandra-growth.md") + &script;
+
+        for command in STEPS.iter().flat_map(|(_, step)| commands(*step)) {
+            assert!(documented.contains(&format!(" {command}\n")), "{command}");
+        }
     }
 }
