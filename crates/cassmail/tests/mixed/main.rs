@@ -84,6 +84,7 @@ fn mail_continues_through_a_rolling_upgrade() {
     first.restart_as(current);
     owner.check(&first);
     team.exchange(&first, &second);
+    // A scrub runs only if the replicas count as complete.
     first.administer(&["scrub", "--verify"], "");
     team.exchange(&second, &first);
     owner.check(&first);

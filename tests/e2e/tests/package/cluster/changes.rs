@@ -1,6 +1,6 @@
 //! Passwords and certificates change, repairs fall due, and a data center is removed.
 
-use super::site::{CHANGING_RING, OPERATION_PAGE, SETUP_PAGE, Site};
+use super::site::{CHANGING_RING, OPERATION_PAGE, SETUP_PAGE, Site, procedure};
 
 #[test]
 fn new_passwords_and_certificates_are_used_without_a_restart() {
@@ -68,11 +68,7 @@ fn the_timers_repair_the_whole_ring_and_a_data_center_can_be_removed() {
 
 /// Runs the statements and commands of the manual, with one replica instead of three.
 fn remove_second_data_center(site: &Site) {
-    let page = std::fs::read_to_string(format!("../../docs/{OPERATION_PAGE}")).unwrap();
-    let (_, rest) = page.split_once("### Remove a data center\n").unwrap();
-    let section = rest.lines().take_while(|line| !line.starts_with('#'));
-
-    for line in section.filter_map(|line| line.strip_prefix("       ")) {
+    for line in procedure("Remove a data center") {
         if line.starts_with("ALTER") {
             site.typed(&format!("lab cql 1 \"{}\"", line.replace(": 3", ": 1")));
         } else {

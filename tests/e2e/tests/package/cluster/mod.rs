@@ -1,7 +1,10 @@
 //! Setup and operation of a cluster, with the commands of the manual on real Cassandra.
 
 mod changes;
+mod failing_nodes;
 mod first_contact;
+mod growth;
+mod judge;
 mod moving;
 mod restore;
 mod site;

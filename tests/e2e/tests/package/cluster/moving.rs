@@ -40,6 +40,11 @@ fn a_move_under_load_loses_nothing_and_brings_nothing_twice() {
         "{LAST_PASS}/cassmail-data --to cassandra:/etc/cassmail/cassmail.toml"
     ));
     assert!(refusal.stderr.contains("runs on the target"), "{refusal:?}");
+    let repetition = site.typed(&format!(
+        "cp -p /etc/cassmail/cassmail.toml /etc/cassmail/cluster.toml
+        {LAST_PASS}/cassmail-data --to cassandra:/etc/cassmail/cluster.toml 2>&1"
+    ));
+    assert!(repetition.contains("has ended already"), "{repetition}");
     let_users_work(&site);
 
     let log = site.wait_for("touch /run/stop; cat /run/load", "stopped");

@@ -74,3 +74,23 @@ fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
     site.follow("manual/restore-mailbox.md", "On Cassandra");
     assert_eq!(site.typed(list_checksums), original_mail);
 }
+
+#[test]
+fn a_keyspace_with_another_replication_serves_only_after_its_restore() {
+    let Some(site) = site_with_backup(1) else {
+        return;
+    };
+    let original_mail = site.typed(LIST_ALL_MAIL);
+    site.typed("systemctl stop cassmail; lab wipe; lab start 1x2");
+
+    site.typed("cassmail store init --for-restore; cassmail store init; systemctl start cassmail");
+    site.wait_for("cat /run/cassmail.log", "finish its restore");
+    assert!(!site.run("cassmail store confirm-replicas").status.success());
+
+    site.follow(OPERATION_PAGE, "Restore a whole cluster");
+    assert_eq!(site.typed(LIST_ALL_MAIL), original_mail);
+    assert!(
+        site.typed("cassmail store confirm-replicas")
+            .contains("2 in dc1")
+    );
+}

@@ -10,6 +10,7 @@ use crate::machine::{DebianMachine, until_listening};
 
 pub(super) const SETUP_PAGE: &str = "manual/cassandra.md";
 pub(super) const OPERATION_PAGE: &str = "manual/cassandra-operation.md";
+pub(super) const GROWTH_PAGE: &str = "manual/cassandra-growth.md";
 
 /// The first node of the cluster.
 pub(super) const HOST: &str = "127.0.237.1";
@@ -172,6 +173,17 @@ impl Site {
         let transcript = self.wait_for(lines, "\n.\n");
         assert_eq!(transcript.matches("RCPT TO:<carl@far.example>").count(), 1);
     }
+}
+
+/// The statements and commands of a procedure on [`GROWTH_PAGE`], in their order.
+pub(super) fn procedure(heading: &str) -> Vec<String> {
+    let page = std::fs::read_to_string(format!("../../docs/{GROWTH_PAGE}")).unwrap();
+    let (_, rest) = page.split_once(&format!("## {heading}\n")).expect(heading);
+    rest.lines()
+        .take_while(|line| !line.starts_with('#'))
+        .filter_map(|line| line.strip_prefix("       "))
+        .map(|line| line.trim_start_matches("$ ").to_owned())
+        .collect()
 }
 
 /// Replaces the addresses and the password of the manual.

@@ -1,6 +1,6 @@
 //! Disks that fill until mail stops.
 
-use super::site::{CHANGING_RING, OPERATION_PAGE, SETUP_PAGE, Site};
+use super::site::{CHANGING_RING, GROWTH_PAGE, OPERATION_PAGE, SETUP_PAGE, Site};
 
 const SEND_MORE: &str = "mail-users send ann@clinic.example 2 1400000";
 
@@ -52,7 +52,7 @@ fn mail_flows_again_after_a_full_node_was_taken_out() {
     site.wait_for("cassmail status", "full on the Cassandra node 127.0.237.4.");
 
     let original_mail = site.typed("mail-users show ann");
-    site.follow(OPERATION_PAGE, "Remove a Cassandra node");
+    site.follow(GROWTH_PAGE, "Remove a Cassandra node");
     site.typed("lab kill 4");
 
     site.wait_until_mail_flows();

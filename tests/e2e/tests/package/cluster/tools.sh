@@ -10,4 +10,7 @@ tool nodetool 'exec lab nodetool "$(cat /run/node)" "$@"'
 tool sstableloader 'exec lab sstableloader "$@"'
 tool hostname 'echo "node$(cat /run/node)"'
 tool mail-users 'exec python3 /run/users.py "$@"'
+# Runs a command with the folders of another server of cassmail.
+tool on-second-server 'exec unshare --mount sh -c "mount --bind /run/second/etc /etc/cassmail &&
+    mount --bind /run/second/lib /var/lib/cassmail && exec \"\$@\"" - "$@"'
 echo 1 > /run/node
