@@ -9,6 +9,8 @@
 //! | round trips between data centers, and a full link | `distance` |
 //! | each fault at each request of each operation | `failed_requests` |
 //! | which node sends mail to other servers, whatever fails | `queue` |
+//! | replicas that are added and dropped | `growth` |
+//! | a copy during a cut | `copy` |
 //! | ten servers of which most crash | `crowd` |
 //! | the retirement of empty buckets | `retirement` |
 //! | a bucket that only one data center knows | `one_sided` |
@@ -23,12 +25,14 @@
 //! | what administrators see of the cluster during a cut | `topology` |
 
 mod account_copies;
+mod copy;
 mod crowd;
 mod distance;
 mod domains;
 mod downtime;
 mod facts;
 mod failed_requests;
+mod growth;
 mod item_sets;
 mod one_sided;
 mod outages;

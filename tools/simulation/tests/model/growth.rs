@@ -1,0 +1,87 @@
+//! Replicas are added and dropped, in any order, with and without repairs.
+
+use std::time::Duration;
+
+use cassmail_mail::Random;
+use cassmail_simulation::cassandra::NodeState;
+use cassmail_store::{Health, Store as _};
+
+use crate::support::{TWO_BY_FOUR, TestCluster};
+
+/// After this time, coordinators use a new replication and know which nodes are down.
+const SETTLING_TIME: Duration = Duration::from_secs(40);
+
+#[tokio::test]
+async fn whatever_the_replicas_do_each_listing_is_whole() {
+    for seed in 0..12 {
+        let cluster = TestCluster::new(seed, TWO_BY_FOUR);
+        cluster.model.set_hints(false);
+        let writer = cluster.server(0).await;
+        let mut mailboxes = Vec::new();
+
+        for (step, choice) in Random::new(seed)
+            .bytes(8)
+            .into_iter()
+            .map(usize::from)
+            .enumerate()
+        {
+            let account = writer.account(&format!("user{step}")).await;
+            mailboxes.push((account, writer.deliver(&[account], 100).await));
+
+            cluster.model.set_replicas(1, choice % 5);
+            cluster.pass(SETTLING_TIME).await;
+            if choice % 3 == 0 {
+                assert!(cluster.model.complete_replicas());
+            }
+
+            // A new process knows only what the keyspace has recorded.
+            if cluster.model.replicas(1) > 0 {
+                let reader = cluster.server(1).await;
+                for (account, id) in &mailboxes {
+                    assert_eq!(reader.list(*account).await.unwrap(), [*id], "seed {seed}");
+                }
+                reader.store.close().await.unwrap();
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn two_new_replicas_need_all_nodes_until_they_are_confirmed() {
+    let cluster = TestCluster::new(1, TWO_BY_FOUR);
+    cluster.model.set_replicas(0, 1);
+    cluster.model.complete_replicas();
+    let server = cluster.server(0).await;
+    let bob = server.account("bob").await;
+    let id = server.deliver(&[bob], 100).await;
+    let list_with_node_down = async || {
+        cluster.model.set_node(0, NodeState::Down);
+        cluster.pass(SETTLING_TIME).await;
+        let listing = server.list(bob).await;
+        cluster.model.calm();
+        listing.ok()
+    };
+
+    cluster.model.set_replicas(0, 4);
+    assert_eq!(list_with_node_down().await, None);
+
+    cluster.model.complete_replicas();
+    assert_eq!(list_with_node_down().await, Some(vec![id]));
+}
+
+#[tokio::test]
+async fn a_data_center_that_comes_back_is_not_ready_until_it_is_confirmed() {
+    let cluster = TestCluster::new(1, TWO_BY_FOUR);
+    let _witness = cluster.server(0).await;
+    for replicas in [0, 3] {
+        cluster.model.set_replicas(1, replicas);
+        cluster.pass(SETTLING_TIME).await;
+    }
+
+    let server = cluster.server(1).await;
+    assert!(matches!(server.store.health(), Health::Unreachable(_)));
+
+    cluster.model.complete_replicas();
+    cluster.pass(SETTLING_TIME).await;
+    assert_eq!(server.store.health(), Health::Healthy);
+}
