@@ -220,6 +220,7 @@ macro_rules! for_all_tests {
         ]);
         $crate::$each!(run, retry: [
             a_repeated_commit_changes_nothing,
+            a_repeated_commit_with_another_owner_duplicates_nothing,
             a_repeated_commit_may_have_other_pieces,
             a_commit_of_another_body_is_a_conflict,
             a_repeated_commit_does_not_restore_a_removed_message,

@@ -21,6 +21,21 @@ pub async fn a_repeated_commit_changes_nothing(fixture: Fixture) {
     }
 }
 
+/// MessageWriter::commit, Retry: a repetition with an additional owner lists no second copy. That
+/// owner may get the message, since a store cannot always tell this from an interrupted commit.
+pub async fn a_repeated_commit_with_another_owner_duplicates_nothing(fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let bob = fixture.account("bob").await;
+    let id = fixture.deliver(alice, hello()).await;
+
+    let owners = vec![owner(alice), owner(bob)];
+    let again = submit(&*fixture.store(), id, &[hello()], owners).await;
+
+    assert_eq!(again.unwrap(), id);
+    assert_eq!(fixture.ids(alice).await, [id]);
+    assert!([id].starts_with(&fixture.ids(bob).await));
+}
+
 /// MessageWriter::commit, Retry: it does not matter how the body is cut into pieces.
 pub async fn a_repeated_commit_may_have_other_pieces(fixture: Fixture) {
     let alice = fixture.account("alice").await;
