@@ -274,7 +274,7 @@ pub enum OpenError {
         /// The data center without replicas.
         data_center: String,
     },
-    /// The keyspace awaits its restore, or has lost its only complete data center.
+    /// The keyspace awaits its restore, or the replicas with its data were dropped.
     #[error("{NO_DATA}")]
     NoData,
     /// The keyspace for a restore exists already, and servers may use it.

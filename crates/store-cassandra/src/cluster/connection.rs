@@ -46,9 +46,11 @@ pub trait Connection: Send + Sync {
     /// Asks a node for the replication of the keyspace, and for the record of complete replicas.
     fn replicas(&self) -> BoxFuture<'_, Result<ReplicaView, ExecutionError>>;
 
-    /// After a change of the replication: routes by the new one, and stores
-    /// [`ReplicaView::lowered_record`].
-    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>>;
+    /// Stores the record of `seen`, unless the stored one is newer.
+    fn note_replica_changes(&self, seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>>;
+
+    /// Routes by the actual replication from now on; otherwise that can take a minute.
+    fn refresh_routes(&self) -> BoxFuture<'_, ()>;
 
     /// The data centers with replicas of the keyspace: a quorum in every data center means these.
     fn data_centers(&self) -> BTreeSet<String>;

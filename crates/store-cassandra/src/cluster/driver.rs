@@ -161,11 +161,15 @@ impl Connection for Driver {
         })
     }
 
-    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+    fn note_replica_changes(&self, seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(stored::note_changes(&self.session, &self.options, seen))
+    }
+
+    fn refresh_routes(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
-            // The driver would learn of the change within a minute by itself.
-            let _ = self.session.refresh_metadata().await;
-            stored::note_lowering(&self.session, &self.options).await
+            if let Err(error) = self.session.refresh_metadata().await {
+                tracing::debug!(%error, "routes not refreshed, left to the driver");
+            }
         })
     }
 

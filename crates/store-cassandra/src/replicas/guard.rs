@@ -21,8 +21,8 @@ use crate::{OpenError, Options};
 /// How long a view is used. For this time, reads can be wrong after two replicas were added.
 const MAX_VIEW_AGE: Duration = Duration::from_secs(2);
 
-/// Time between two attempts to note in the record that replicas were dropped.
-const LOWERING_INTERVAL: Duration = Duration::from_mins(1);
+/// Time between two attempts to add a change of the replication to the stored record.
+const NOTE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// What this process knows of the replicas.
 pub(crate) struct ReplicaGuard {
@@ -36,10 +36,12 @@ pub(crate) struct ReplicaGuard {
 #[derive(Default)]
 struct GuardState {
     view: ReplicaView,
+    /// Whether the view trusts the quorums of this data center. Each read asks that.
+    trusts_quorum: bool,
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
-    next_lowering_at: Moment,
+    next_note_at: Moment,
 }
 
 impl ReplicaGuard {
@@ -78,10 +80,10 @@ impl ReplicaGuard {
         }
         self.refresh().await?;
 
-        let view = &self.state.lock().view;
-        if view.trusts_quorum(&self.options.data_center) {
+        let state = self.state.lock();
+        if state.trusts_quorum {
             Ok(wanted)
-        } else if view.has_data() {
+        } else if state.view.has_data() {
             Ok(ConsistencyProfile::Proof)
         } else {
             Err(server_error(NO_DATA))
@@ -107,11 +109,13 @@ impl ReplicaGuard {
         ))
     }
 
-    /// Why this data center should get no clients; none if it has been complete.
+    /// Why this data center should get no clients; none if it can serve them.
     pub(crate) fn obstacle(&self) -> Option<String> {
         let center = &self.options.data_center;
-        let is_empty = self.state.lock().view.completeness(center) == Completeness::Empty;
-        is_empty.then(|| format!("data center {center} has no complete replicas"))
+        let state = self.state.lock();
+        let can_serve = state.trusts_quorum
+            || (state.view.has_data() && state.view.completeness(center) != Completeness::Empty);
+        (!can_serve).then(|| format!("data center {center} has no complete replicas"))
     }
 
     /// Reads the view again if it has expired.
@@ -137,27 +141,35 @@ impl ReplicaGuard {
     fn update(&self, answer: ReplicaView, asked_at: Moment) {
         let state = &mut *self.state.lock();
         let previous = state.view.clone();
+        let stored_record = answer.record.clone();
         state.view.merge(answer);
         state.expires_at = asked_at.after(MAX_VIEW_AGE);
+        state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center);
         log_change(&previous.incomplete(), &state.view.incomplete());
 
         // Only now may the driver prefer the new replicas, which answer from their own data first.
         let has_changed = !previous.actual.is_empty() && previous.actual != state.view.actual;
-        let is_lowering_due =
-            asked_at >= state.next_lowering_at && state.view.lowered_record().is_some();
-        if has_changed || is_lowering_due {
-            state.next_lowering_at = asked_at.after(LOWERING_INTERVAL);
-            tokio::spawn(follow_replication(Arc::clone(&self.connection)));
+        if has_changed {
+            let connection = Arc::clone(&self.connection);
+            tokio::spawn(async move { connection.refresh_routes().await });
+        }
+
+        if state.view.record != stored_record && (has_changed || asked_at >= state.next_note_at) {
+            state.next_note_at = asked_at.after(NOTE_INTERVAL);
+            tokio::spawn(note_changes(
+                Arc::clone(&self.connection),
+                state.view.clone(),
+            ));
         }
     }
 }
 
-async fn follow_replication(connection: Arc<dyn Connection>) {
-    if let Err(error) = connection.follow_replication().await {
+async fn note_changes(connection: Arc<dyn Connection>, seen: ReplicaView) {
+    if let Err(error) = connection.note_replica_changes(seen).await {
         tracing::warn!(
             event = crate::REACH,
             ?error,
-            "change of the replication not recorded; add no replicas before cassmail store \
+            "change of the replication not recorded; make no other before cassmail store \
              confirm-replicas has succeeded"
         );
     }

@@ -11,14 +11,12 @@ pub type ReplicaCounts = BTreeMap<String, usize>;
 /// Which replicas are known to have the data. It is empty in a keyspace that awaits its restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaRecord {
-    /// The replication when the keyspace was created, or last confirmed after a repair.
-    complete: ReplicaCounts,
-    /// The lowest factor since then, where it was lower. Dropped replicas miss writes.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    lowered: ReplicaCounts,
-    /// The timestamp of the change that has last lowered a factor, in microseconds.
+    /// For each data center, the replication factor with which it was created or last confirmed,
+    /// and then each one that it has had since.
+    factors: BTreeMap<String, Vec<usize>>,
+    /// The timestamp of the last of those changes, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    lowered_at: Option<i64>,
+    pub(super) changed_at: Option<i64>,
 }
 
 /// What the schema says about the replicas of a keyspace.
@@ -34,8 +32,8 @@ pub struct ReplicaView {
     pub record_at: Option<i64>,
 }
 
-/// How far the replicas of a data center can be believed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// How far the replicas of a data center can be believed; the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Completeness {
     /// A quorum has each acknowledged write.
     Complete,
@@ -43,6 +41,8 @@ pub(crate) enum Completeness {
     Overlapping,
     /// A quorum may lack a write.
     Sparse,
+    /// A whole quorum was dropped, so all remaining replicas may lack a write.
+    Truncated,
     /// The data center has never been complete.
     Empty,
 }
@@ -63,48 +63,83 @@ const CLEAN_UP: &str = "Run cassmail-cassandra repair and nodetool cleanup on ea
     of all data centers, then cassmail store confirm-replicas.";
 const REBUILD: &str = "Run nodetool rebuild on its Cassandra nodes, then cassmail-cassandra repair \
     on those of all data centers, then cassmail store confirm-replicas.";
+const BRING_BACK: &str = "Finish the restore, or give the keyspace its former replicas back, and \
+    run no cleanup before. To serve what is there: cassmail store confirm-replicas --force";
 
-/// Why nothing can be read if no data center is complete, and what to do.
-pub(crate) const NO_DATA: &str = "no data center is known to have the data of the keyspace; finish \
-    its restore, or give the data center that has them its replicas back; to serve what is there \
-    now: cassmail store confirm-replicas --force";
+/// Why nothing can be read if no data center has all data, and what to do.
+pub(crate) const NO_DATA: &str = "no data center is known to have all data of the keyspace; finish \
+    its restore, or give it its former replicas back; to serve what is there: cassmail store \
+    confirm-replicas --force";
 
 impl ReplicaRecord {
     /// The record of a keyspace whose replicas are all complete.
     pub fn of(complete: ReplicaCounts) -> Self {
+        let factors = complete
+            .into_iter()
+            .map(|(center, factor)| (center, vec![factor]));
         Self {
-            complete,
-            ..Self::default()
+            factors: factors.collect(),
+            changed_at: None,
         }
     }
 }
 
 impl ReplicaView {
-    /// Keeps the later of each part: a node that is cut off answers with an old schema.
-    pub(crate) fn merge(&mut self, other: Self) {
-        if other.actual_at >= self.actual_at {
-            self.actual = other.actual;
-            self.actual_at = other.actual_at;
+    /// Keeps the later of each part, since a node that is cut off answers with an old schema. Then
+    /// adds the actual factors to the record, which may so get ahead of the stored one.
+    pub fn merge(&mut self, answer: Self) {
+        if answer.actual_at >= self.actual_at {
+            self.actual = answer.actual;
+            self.actual_at = answer.actual_at;
         }
-        if other.record_at >= self.record_at {
-            self.record = other.record;
-            self.record_at = other.record_at;
+        if answer.record_at > self.record_at {
+            self.record = answer.record;
+            self.record_at = answer.record_at;
+        }
+
+        let factors: BTreeMap<_, _> = self
+            .actual
+            .keys()
+            .filter_map(|center| Some((center.clone(), self.history(center)?)))
+            .collect();
+        // If the last complete data center is dropped, nothing is served, and that can be undone.
+        let is_change = !factors.is_empty() && factors != self.record.factors;
+        if is_change && Some(self.actual_at) >= self.record_at {
+            self.record = ReplicaRecord {
+                factors,
+                changed_at: Some(self.actual_at),
+            };
         }
     }
 
+    /// The factors of a data center from the confirmed one to the actual one; none without either.
+    fn history(&self, center: &str) -> Option<Vec<usize>> {
+        let mut factors = self.record.factors.get(center)?.clone();
+        factors.push(*self.actual.get(center)?);
+        factors.dedup();
+        Some(factors)
+    }
+
     pub(crate) fn completeness(&self, center: &str) -> Completeness {
-        let (Some(&complete), Some(&actual)) =
-            (self.record.complete.get(center), self.actual.get(center))
-        else {
+        let Some(history) = self.history(center) else {
             return Completeness::Empty;
         };
-        let dropped = self.dropped_replicas(center);
-        if actual == complete && dropped == 0 {
+        let &[_, .., actual] = &history[..] else {
             return Completeness::Complete;
+        };
+
+        // A write is on a quorum of the replicas of its time. Each one that was dropped later may
+        // have been in that quorum, and may have been cleaned up before it came back.
+        let mut lowest = actual;
+        let mut copies = actual;
+        for &factor in history.iter().rev() {
+            if factor.saturating_sub(actual) >= quorum(factor) {
+                return Completeness::Truncated;
+            }
+            lowest = lowest.min(factor);
+            copies = copies.min(quorum(factor).saturating_sub(factor - lowest));
         }
 
-        // Each replica that was dropped may have been in the quorum of a write.
-        let copies = quorum(complete).saturating_sub(dropped);
         if copies + quorum(actual) > actual {
             Completeness::Overlapping
         } else {
@@ -112,43 +147,28 @@ impl ReplicaView {
         }
     }
 
-    /// How many of the complete replicas of a data center have stopped getting writes at some time.
-    fn dropped_replicas(&self, center: &str) -> usize {
-        let count = |counts: &ReplicaCounts| counts.get(center).copied();
-        let actual = count(&self.actual).unwrap_or(0);
-        let lowest = count(&self.record.lowered).map_or(actual, |lowered| lowered.min(actual));
-        count(&self.record.complete)
-            .unwrap_or(0)
-            .saturating_sub(lowest)
-    }
-
     /// Whether each quorum of this data center has each write that was acknowledged there.
     pub(crate) fn trusts_quorum(&self, center: &str) -> bool {
-        matches!(
-            self.completeness(center),
-            Completeness::Complete | Completeness::Overlapping
-        )
+        self.completeness(center) <= Completeness::Overlapping
     }
 
-    /// Whether a data center that has been complete still has replicas.
+    /// Whether all replicas together have each write.
     pub(crate) fn has_data(&self) -> bool {
         self.actual
             .keys()
-            .any(|center| self.record.complete.contains_key(center))
+            .any(|center| self.completeness(center) <= Completeness::Sparse)
     }
 
     /// The data centers that have replicas, and are not complete.
     pub(crate) fn incomplete(&self) -> Vec<IncompleteCenter> {
         let describe = |name: &String| {
             let completeness = self.completeness(name);
-            let remedy = match completeness {
-                Completeness::Complete => return None,
-                Completeness::Empty if self.has_data() => REBUILD,
-                Completeness::Empty => {
-                    "When the data are back: cassmail store confirm-replicas --force"
-                }
-                _ if self.dropped_replicas(name) > 0 => CLEAN_UP,
-                _ => REPAIR,
+            let remedy = match self.history(name) {
+                _ if completeness == Completeness::Complete => return None,
+                _ if !self.has_data() => BRING_BACK,
+                None => REBUILD,
+                Some(factors) if factors.is_sorted() => REPAIR,
+                Some(_) => CLEAN_UP,
             };
             Some(IncompleteCenter {
                 name: name.clone(),
@@ -159,39 +179,11 @@ impl ReplicaView {
         self.actual.keys().filter_map(describe).collect()
     }
 
-    /// The record that notes all dropped replicas; none if the stored one does. Otherwise they
-    /// would count as complete when they are added again.
-    pub fn lowered_record(&self) -> Option<ReplicaRecord> {
-        // Nothing is served then, so the replicas miss nothing, and the mistake can be undone.
-        if !self.has_data() {
-            return None;
-        }
-
-        let mut record = ReplicaRecord {
-            lowered_at: self.record.lowered_at,
-            ..ReplicaRecord::default()
-        };
-        for (center, &complete) in &self.record.complete {
-            let remaining = complete - self.dropped_replicas(center);
-            if remaining > 0 {
-                record.complete.insert(center.clone(), complete);
-            }
-            if (1..complete).contains(&remaining) {
-                record.lowered.insert(center.clone(), remaining);
-            }
-        }
-
-        (record != self.record).then_some(ReplicaRecord {
-            lowered_at: Some(self.actual_at),
-            ..record
-        })
-    }
-
     /// A time since which the replication has not changed, in microseconds.
     pub(crate) fn unchanged_since(&self) -> i64 {
-        match self.record.lowered_at {
+        match self.record.changed_at {
             // Only the record has renewed the write time.
-            Some(lowered_at) if self.record_at == Some(self.actual_at) => lowered_at,
+            Some(changed_at) if self.record_at == Some(self.actual_at) => changed_at,
             _ => self.actual_at,
         }
     }
@@ -206,6 +198,7 @@ impl fmt::Display for IncompleteCenter {
         let consequence = match self.completeness {
             Completeness::Complete | Completeness::Overlapping => "",
             Completeness::Sparse => ", so mail there stops while any Cassandra node is away",
+            Completeness::Truncated => ", since too many were dropped at once",
             Completeness::Empty => ", so no mail is accepted there",
         };
         write!(
@@ -235,9 +228,10 @@ mod tests {
             ..ReplicaView::default()
         };
         for &factor in factors {
-            view.actual = counts(factor);
-            view.record = view.lowered_record().unwrap_or(view.record);
-            assert_eq!(view.lowered_record(), None);
+            view.merge(ReplicaView {
+                actual: counts(factor),
+                ..ReplicaView::default()
+            });
         }
         view
     }
@@ -252,6 +246,11 @@ mod tests {
             (&[1, 3], Completeness::Sparse),
             (&[1, 2, 3], Completeness::Sparse),
             (&[3, 2, 3], Completeness::Sparse),
+            (&[1, 2, 1], Completeness::Overlapping),
+            (&[3, 5, 3], Completeness::Sparse),
+            (&[3, 1, 3], Completeness::Sparse),
+            (&[3, 1], Completeness::Truncated),
+            (&[1, 3, 1], Completeness::Truncated),
             (&[0, 3], Completeness::Empty),
             (&[3, 0, 3], Completeness::Empty),
         ] {
@@ -268,9 +267,11 @@ mod tests {
 
         for number in 0..6 * 6 * 6 {
             let factors = [number / 36 + 1, number / 6 % 6 + 1, number % 6 + 1];
-            let kept = (1 << factors.iter().min().unwrap()) - 1;
-            let always_meet = quorums(factors[0])
-                .all(|written| quorums(factors[2]).all(|read| written & kept & read != 0));
+            let always_meet = (0..3).all(|step| {
+                let kept = (1 << factors[step..].iter().min().unwrap()) - 1;
+                quorums(factors[step])
+                    .all(|written| quorums(factors[2]).all(|read| written & kept & read != 0))
+            });
             assert_eq!(
                 after(&factors).trusts_quorum("dc1"),
                 always_meet,
@@ -287,10 +288,14 @@ mod tests {
     #[test]
     fn the_removal_of_the_only_complete_data_center_can_be_undone() {
         let mut view = after(&[0, 3]);
-        view.actual.remove("dc2");
+        let mut mistake = view.clone();
+        mistake.actual.remove("dc2");
 
+        view.merge(mistake);
         assert!(!view.has_data());
-        assert_eq!(view.lowered_record(), None);
+
+        view.merge(after(&[0, 3]));
+        assert_eq!(view.completeness("dc2"), Completeness::Complete);
     }
 
     #[test]
@@ -308,7 +313,7 @@ mod tests {
 
     #[test]
     fn the_stored_form_stays_readable() {
-        let stored = r#"{"complete":{"dc1":3,"dc2":3},"lowered":{"dc1":2},"lowered_at":0}"#;
+        let stored = r#"{"factors":{"dc1":[3,2],"dc2":[3]},"changed_at":0}"#;
         let record: ReplicaRecord = serde_json::from_str(stored).unwrap();
         assert_eq!(record, after(&[3, 2]).record);
     }

@@ -115,13 +115,39 @@ pub(super) async fn write(
     let keyspace = &options.keyspace;
     let option = comment_option(record);
     let statement = format!("ALTER TABLE \"{keyspace}\".{RECORD_TABLE} WITH {option}");
-    SchemaEditor::new(session, options).change(&statement).await
+    // Only one attempt: for a later one, the agreement would be out of date.
+    let written = session.query_unpaged(statement, ()).await;
+    written
+        .map(drop)
+        .map_err(OpenError::other("write the record of replicas"))
 }
 
-/// Notes in the record which replicas were dropped, unless another process has done so.
-pub(crate) async fn note_lowering(session: &Session, options: &Options) -> Result<(), OpenError> {
-    match read_agreed(session, options).await?.lowered_record() {
-        Some(record) => write(session, options, &record).await,
-        None => Ok(()),
+/// Stores the changes that a process has seen, unless another one has done so. Otherwise replicas
+/// that are dropped and added again would count as complete for each process that starts later.
+pub(crate) async fn note_changes(
+    session: &Session,
+    options: &Options,
+    mut seen: ReplicaView,
+) -> Result<(), OpenError> {
+    // The driver asks only the connected nodes whether they agree.
+    let state = session.get_cluster_state();
+    if let Some(node) = state
+        .get_nodes_info()
+        .iter()
+        .find(|node| !node.is_connected())
+    {
+        let reason = format!("Cassandra node {} does not respond", node.address);
+        return Err(OpenError::other("compare the schemas")(reason));
     }
+
+    let stored = read_agreed(session, options).await?;
+    seen.merge(stored.clone());
+    if seen.record == stored.record {
+        return Ok(());
+    }
+
+    // The write renews the time of the replication, which may have changed again for a new data
+    // center. An earlier repair must not count for that.
+    seen.record.changed_at = Some(stored.unchanged_since());
+    write(session, options, &seen.record).await
 }

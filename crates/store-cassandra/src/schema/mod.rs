@@ -369,7 +369,7 @@ impl<'a> SchemaEditor<'a> {
 
     /// Changes the schema; the driver waits until all nodes agree. While they do not, for a moment
     /// after another change, nodes answer with temporary errors.
-    pub(crate) async fn change(&self, statement: &str) -> Result<(), OpenError> {
+    async fn change(&self, statement: &str) -> Result<(), OpenError> {
         let mut attempt = 1;
         loop {
             let mut once = Statement::new(statement);

@@ -215,12 +215,15 @@ impl Connection for Client {
         Box::pin(ready(Ok(self.cluster.state().replica_view())))
     }
 
-    fn follow_replication(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+    fn note_replica_changes(&self, mut seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>> {
         let mut state = self.cluster.state();
-        if let Some(record) = state.replica_view().lowered_record() {
-            state.replica_record = record;
-        }
+        seen.merge(state.replica_view());
+        state.store_record(seen.record);
         Box::pin(ready(Ok(())))
+    }
+
+    fn refresh_routes(&self) -> BoxFuture<'_, ()> {
+        Box::pin(ready(()))
     }
 
     fn data_centers(&self) -> BTreeSet<String> {

@@ -95,7 +95,9 @@ pub(super) struct State {
     /// The replication factor of each data center, as the schema has it.
     pub(super) factors: Vec<usize>,
     /// The comment of the table `replica_record`.
-    pub(super) replica_record: ReplicaRecord,
+    replica_record: ReplicaRecord,
+    /// How often that comment was written; it stands for the write times of the schema.
+    record_writes: i64,
     pub(super) network: Network,
     pub(super) link_queues: LinkQueues,
     pub(super) storage: Storage,
@@ -124,6 +126,7 @@ impl State {
             ring: Ring::new(layout, &mut random),
             factors: vec![layout.replicas; layout.data_centers],
             replica_record: ReplicaRecord::default(),
+            record_writes: 0,
             random,
             network: Network::new(layout, now),
             link_queues: LinkQueues::default(),
@@ -245,7 +248,6 @@ impl State {
         self.schedule(REPLICATION_DELAY, Event::Replication(self.factors.clone()));
     }
 
-    /// All nodes have the same schema, so its write times do not matter.
     pub(super) fn replica_view(&self) -> ReplicaView {
         let names = (0..).map(Cluster::data_center_name);
         ReplicaView {
@@ -253,14 +255,19 @@ impl State {
                 .zip(self.factors.clone())
                 .filter(|(_, factor)| *factor > 0)
                 .collect(),
-            actual_at: 0,
+            actual_at: self.record_writes,
             record: self.replica_record.clone(),
-            record_at: Some(0),
+            record_at: Some(self.record_writes),
         }
     }
 
     pub(super) fn confirm_replicas(&mut self) {
-        self.replica_record = ReplicaRecord::of(self.replica_view().actual);
+        self.store_record(ReplicaRecord::of(self.replica_view().actual));
+    }
+
+    pub(super) fn store_record(&mut self, record: ReplicaRecord) {
+        self.replica_record = record;
+        self.record_writes += 1;
     }
 
     pub(super) fn place_replicas(&mut self, factors: &[usize]) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::Random;
-use cassmail_simulation::cassandra::NodeState;
+use cassmail_simulation::cassandra::{Layout, NodeState};
 use cassmail_store::{Health, Store as _};
 
 use crate::support::{TWO_BY_FOUR, TestCluster};
@@ -84,4 +84,26 @@ async fn a_data_center_that_comes_back_is_not_ready_until_it_is_confirmed() {
     cluster.model.complete_replicas();
     cluster.pass(SETTLING_TIME).await;
     assert_eq!(server.store.health(), Health::Healthy);
+}
+
+#[tokio::test]
+async fn a_raise_that_is_taken_back_stops_the_mail_until_the_replicas_return() {
+    let cluster = TestCluster::new(
+        1,
+        Layout {
+            data_centers: 1,
+            nodes: 3,
+            replicas: 1,
+        },
+    );
+    let server = cluster.server(0).await;
+    let bob = server.account("bob").await;
+    let id = server.deliver(&[bob], 100).await;
+
+    for (replicas, is_served) in [(3, true), (1, false), (3, true)] {
+        cluster.model.set_replicas(0, replicas);
+        cluster.pass(SETTLING_TIME).await;
+        assert_eq!(server.list(bob).await.ok(), is_served.then(|| vec![id]));
+        assert_eq!(server.store.health() == Health::Healthy, is_served);
+    }
 }

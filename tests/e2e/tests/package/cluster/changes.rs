@@ -71,8 +71,10 @@ fn remove_second_data_center(site: &Site) {
     for line in procedure("Remove a data center") {
         if line.starts_with("ALTER") {
             site.typed(&format!("lab cql 1 \"{}\"", line.replace(": 3", ": 1")));
-        } else {
+        } else if line.contains("decommission") {
             site.typed(&format!("{line}; lab kill 2"));
+        } else {
+            site.typed(&line);
         }
     }
 }

@@ -67,7 +67,7 @@ fn an_impatient_operator_costs_time_but_no_mail() {
     life.start_new_node();
     life.alter_keyspaces("Add a data center", "'dc1': 3, 'dc2': 1");
     site.typed(&format!(
-        "lab nodetool {NEW_NODE} rebuild -ks system_auth -- dc1; sleep 5"
+        "lab nodetool {NEW_NODE} repair --full system_auth; sleep 5"
     ));
     life.set_up_second_server();
     site.typed("on-second-server cassmail store init");
@@ -97,7 +97,7 @@ fn replicas_that_were_dropped_count_only_after_another_repair() {
     alter_mail_keyspace(&site, "'dc1': 1");
     let record = "lab cql 1 \"SELECT comment FROM system_schema.tables
         WHERE keyspace_name = 'cassmail' AND table_name = 'replica_record'\"";
-    site.wait_for(record, "lowered");
+    site.wait_for(record, "[2,1]");
     site.typed("for node in 1 2 3; do lab nodetool $node cleanup cassmail; done");
 
     life.judge.spare(|| alter_mail_keyspace(&site, "'dc1': 3"));
@@ -179,7 +179,12 @@ impl<'a> Life<'a> {
             };
             for &node in nodes {
                 self.site.go_to(node);
-                self.site.typed(&line);
+                let prefix = if self.nodes == [NEW_NODE] {
+                    "on-second-server"
+                } else {
+                    ""
+                };
+                self.site.typed(&format!("{prefix} {line}"));
             }
         }
     }
