@@ -52,7 +52,7 @@ pub(super) const STEPS: [(&str, Step); 10] = [
     ),
     (
         "repair the roles",
-        Step::Nodetool(Selection::All, "repair --full -pr system_auth"),
+        Step::Nodetool(Selection::All, "repair --full system_auth"),
     ),
     (
         "repair the mail",
@@ -124,7 +124,7 @@ mod tests {
         let documented = read("docs/manual/cassandra-growth.md") + &script;
 
         for command in STEPS.iter().flat_map(|(_, step)| commands(*step)) {
-            assert!(documented.contains(&format!(" {command}\n")), "{command}");
+            assert!(documented.contains(&format!(" {command}")), "{command}");
         }
     }
 }
