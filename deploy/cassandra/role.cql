@@ -1,8 +1,8 @@
--- Put in two passwords of your own, and run this as a superuser.
--- Your own superuser. The role cassandra needs a majority of all replicas to log in, so it is of no
--- use when one of two data centers is lost. Without a password in quotes, this statement fails.
-CREATE ROLE IF NOT EXISTS operator WITH PASSWORD = YOURS AND LOGIN = true AND SUPERUSER = true;
--- The role of cassmail.
+-- Run this as a superuser.
+-- Your own superuser, who can log in once you have set a password. The role cassandra needs a
+-- majority of all replicas for its login, which one of two data centers does not have.
+CREATE ROLE IF NOT EXISTS operator WITH LOGIN = true AND SUPERUSER = true;
+-- The role of cassmail. Put in a password of your own.
 CREATE ROLE cassmail WITH PASSWORD = 'SECRET' AND LOGIN = true;
 -- How the nodes sync their commit logs, and how full their disks are.
 GRANT SELECT ON KEYSPACE system_views TO cassmail;

@@ -1,8 +1,6 @@
 //! Reads the recommended settings from `deploy/cassandra`: lines that keep a node from starting, or
 //! a role with too few permissions, are noticed here first.
 
-use super::cql::OPERATOR;
-
 /// Lines for `cassandra.yaml`.
 pub(super) fn yaml() -> &'static str {
     include_str!("../../../../deploy/cassandra/cassandra.yaml")
@@ -18,9 +16,7 @@ pub(super) fn java() -> impl Iterator<Item = &'static str> {
 pub(super) fn roles(password: &str) -> String {
     let lines = include_str!("../../../../deploy/cassandra/role.cql").lines();
     let statements: String = lines.filter(|line| !line.starts_with("--")).collect();
-    statements
-        .replace("YOURS", &format!("'{OPERATOR}'"))
-        .replace("'SECRET'", &format!("'{password}'"))
+    statements.replace("'SECRET'", &format!("'{password}'"))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 
 use super::ROLE;
 use super::cluster::Cluster;
-use super::cql::{Connection, split};
+use super::cql::{Connection, OPERATOR, split};
 use super::deadline::{Attempt, wait};
 use super::deployed;
 use super::layout::Layout;
@@ -148,6 +148,11 @@ pub(super) fn make_roles(cluster: &Cluster, nodes: &[usize]) -> Result<()> {
         let done = connection.query(&statement, "ONE");
         done.with_context(|| format!("the manual says: {statement}"))?;
     }
+    connection.query(
+        &format!("ALTER ROLE {OPERATOR} WITH PASSWORD = '{OPERATOR}'"),
+        "ONE",
+    )?;
+
     each(cluster, nodes, "the role of cassmail", |node| {
         let node = cluster.place.net.cql(node);
         Connection::open_as(ROLE, node, ATTEMPT_TIMEOUT)?.query(QUESTION, "ONE")?;
