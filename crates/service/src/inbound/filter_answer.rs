@@ -5,7 +5,8 @@ use serde_json::Value;
 use super::decision::Content;
 
 /// rspamd's default `task_timeout`. After it, rspamd returns partial results without saying so.
-const TASK_TIMEOUT_SECONDS: f64 = 8.0;
+/// It is 8 seconds, but the timer and the reported time are not measured by the same clock.
+const TASK_TIMEOUT_SECONDS: f64 = 7.9;
 
 /// Maximum size of all header fields that are taken from an answer, in bytes.
 const MAX_FIELDS_SIZE: usize = 16 * 1024;

@@ -105,7 +105,7 @@ async fn a_filter_defers_a_message_for_an_hour() {
 #[tokio::test]
 async fn mail_whose_virus_scan_fails_waits_for_an_hour_and_plain_mail_ends_no_alert() {
     let with_file = format!("Content-Disposition: attachment\r\n{}", message(SENDER.1));
-    for failure in [SCANNER_DOWN, r#","time_real":8.002"#] {
+    for failure in [SCANNER_DOWN, r#","time_real":7.996"#] {
         let node = checking_beside(&outbound_node().await, Mark, |options| {
             options.rspamd = Some(rspamd(Some("add header"), failure));
         });
