@@ -288,6 +288,15 @@ impl CqlSession {
         } else {
             Paging::Page { size, from }
         };
+
+        if self.replicas.prefers_all_to(profile) {
+            let read = self
+                .connection
+                .read(ConsistencyProfile::Proof, cql, row, paging.clone());
+            if let Ok(page) = read.await {
+                return Ok(page);
+            }
+        }
         self.connection.read(profile, cql, row, paging).await
     }
 

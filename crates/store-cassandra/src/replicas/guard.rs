@@ -38,6 +38,8 @@ struct GuardState {
     view: ReplicaView,
     /// Whether the view trusts the quorums of this data center. Each read asks that.
     trusts_quorum: bool,
+    /// Whether a node of this data center may have been replaced since an unconfirmed change.
+    suspects_replacement: bool,
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
@@ -90,6 +92,17 @@ impl ReplicaGuard {
         }
     }
 
+    /// Whether a read should try all replicas first, and use its own level only if one is away.
+    ///
+    /// A node that replaces a dead one copies from a single replica. If that one is new and still
+    /// empty, the two are a quorum without data.
+    pub(crate) fn prefers_all_to(&self, level: ConsistencyProfile) -> bool {
+        matches!(
+            level,
+            ConsistencyProfile::Read | ConsistencyProfile::Walk | ConsistencyProfile::Heal
+        ) && self.state.lock().suspects_replacement
+    }
+
     /// The data centers whose replicas may lack data, as of the last read.
     pub(crate) fn incomplete(&self) -> Vec<IncompleteCenter> {
         self.state.lock().view.incomplete()
@@ -138,6 +151,13 @@ impl ReplicaGuard {
         last_refresh.clone()
     }
 
+    fn is_local_node_away(&self) -> bool {
+        let centers = self.connection.topology();
+        centers
+            .get(&self.options.data_center)
+            .is_some_and(|center| center.nodes.values().any(|is_up| !is_up))
+    }
+
     fn update(&self, answer: ReplicaView, asked_at: Moment) {
         let state = &mut *self.state.lock();
         let previous = state.view.clone();
@@ -147,8 +167,14 @@ impl ReplicaGuard {
         state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center);
         log_change(&previous.incomplete(), &state.view.incomplete());
 
+        // Cassandra does not tell a replacement from a restart, and a new process has seen neither.
+        let is_first_view = previous.actual.is_empty();
+        state.suspects_replacement = state.view.completeness(&self.options.data_center)
+            == Completeness::Overlapping
+            && (state.suspects_replacement || is_first_view || self.is_local_node_away());
+
         // Only now may the driver prefer the new replicas, which answer from their own data first.
-        let has_changed = !previous.actual.is_empty() && previous.actual != state.view.actual;
+        let has_changed = !is_first_view && previous.actual != state.view.actual;
         if has_changed {
             let connection = Arc::clone(&self.connection);
             tokio::spawn(async move { connection.refresh_routes().await });

@@ -29,7 +29,7 @@
 //! and for tombstones in a read.
 //!
 //! Left out: nodes that join or leave, nodes that differ in their schema, racks, the driver's pools
-//! and its second attempt at a slow read, wrong clocks and lost disks of Cassandra nodes, a
+//! and its second attempt at a slow read, wrong clocks and damaged files of Cassandra nodes, a
 //! periodic commit log, links that fail in one direction only, a failed read that has repaired some
 //! rows, and all limits of throughput but that of writes on a link, which hints and repairs pass
 //! for free. The nodes always answer questions about their disks and the schema.
@@ -196,6 +196,12 @@ impl Cluster {
             state.confirm_replicas();
         }
         is_repaired
+    }
+
+    /// Removes the data of a node, as a replacement does that copies from empty replicas.
+    pub fn wipe_node(&self, node: usize) {
+        let state = &mut *self.state();
+        state.storage.follow(&state.ring, ring::NodeSet::of(node));
     }
 
     /// Changes the condition of a node. Each other node learns of it 1 to 30 seconds later.

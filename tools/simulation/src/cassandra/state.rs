@@ -272,7 +272,7 @@ impl State {
 
     pub(super) fn place_replicas(&mut self, factors: &[usize]) {
         self.ring.place_replicas(factors);
-        self.storage.follow(&self.ring);
+        self.storage.follow(&self.ring, NodeSet::default());
     }
 
     pub(super) fn set_node(&mut self, node: usize, state: NodeState) {

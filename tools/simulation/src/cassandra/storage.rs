@@ -58,9 +58,9 @@ impl Versions {
         Self { replicas, by_rank }
     }
 
-    fn move_to(&mut self, replicas: NodeSet) {
+    fn move_to(&mut self, replicas: NodeSet, wiped: NodeSet) {
         let mut moved = Self::new(replicas);
-        for node in replicas & self.replicas {
+        for node in (replicas & self.replicas) - wiped {
             moved.update(node, |_| self.of(node).clone());
         }
         *self = moved;
@@ -212,12 +212,15 @@ impl Storage {
     }
 
     /// Follows a change of the replication: new replicas are empty, and former ones are cleaned up.
-    pub(super) fn follow(&mut self, ring: &Ring) {
+    /// The `wiped` nodes lose all their data.
+    pub(super) fn follow(&mut self, ring: &Ring, wiped: NodeSet) {
         for (key, partition) in self.0.iter_mut().flatten() {
-            let replicas = ring.replicas(key.token);
-            partition.head.move_to(replicas);
-            for stored in partition.rows.values_mut() {
-                stored.versions.move_to(replicas);
+            let rows = partition
+                .rows
+                .values_mut()
+                .map(|stored| &mut stored.versions);
+            for versions in rows.chain([&mut partition.head]) {
+                versions.move_to(ring.replicas(key.token), wiped);
             }
         }
     }

@@ -107,3 +107,35 @@ async fn a_raise_that_is_taken_back_stops_the_mail_until_the_replicas_return() {
         assert_eq!(server.store.health() == Health::Healthy, is_served);
     }
 }
+
+#[tokio::test]
+async fn a_node_that_is_replaced_before_the_repair_hides_no_mail() {
+    let cluster = TestCluster::new(
+        1,
+        Layout {
+            data_centers: 1,
+            nodes: 3,
+            replicas: 2,
+        },
+    );
+    let server = cluster.server(0).await;
+    let mut mailboxes = Vec::new();
+    for number in 0..30 {
+        let account = server.account(&format!("user{number}")).await;
+        mailboxes.push((account, server.deliver(&[account], 100).await));
+    }
+
+    cluster.model.set_replicas(0, 3);
+    for (state, unread) in [NodeState::Down, NodeState::Up]
+        .into_iter()
+        .zip(mailboxes.chunks(15))
+    {
+        cluster.model.wipe_node(0);
+        cluster.model.set_node(0, state);
+        cluster.pass(SETTLING_TIME).await;
+
+        for (account, id) in unread {
+            assert_eq!(server.list(*account).await.unwrap(), [*id], "{state:?}");
+        }
+    }
+}
