@@ -56,7 +56,12 @@ pub async fn confirm_replicas(
     }
 
     let record = ReplicaRecord::of(view.actual.clone());
-    if record != view.record {
+    // Servers may know of changes that they could not store. Only a new record overrules those.
+    if record != view.record || evidence == RepairEvidence::Operator {
+        if stored::read_agreed(&session, options).await?.actual != view.actual {
+            let reason = "the replication has changed meanwhile";
+            return Err(OpenError::other("confirm the replicas")(reason).into());
+        }
         stored::write(&session, options, &record).await?;
     }
     Ok(view.actual)

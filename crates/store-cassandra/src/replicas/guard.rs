@@ -36,14 +36,28 @@ pub(crate) struct ReplicaGuard {
 #[derive(Default)]
 struct GuardState {
     view: ReplicaView,
-    /// Whether the view trusts the quorums of this data center. Each read asks that.
+    /// Whether the quorums of this data center are believed. Each read asks that.
     trusts_quorum: bool,
-    /// Whether a node of this data center may have been replaced since an unconfirmed change.
-    suspects_replacement: bool,
+    replacement: Replacement,
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
     next_note_at: Moment,
+}
+
+/// Whether a node of this data center may have been replaced since an unconfirmed change.
+///
+/// A replacement copies from a single replica. If that one is new and still empty, the two are a
+/// quorum without data. Clients cannot tell a replacement from a restart.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Replacement {
+    #[default]
+    Unsuspected,
+    /// This process has started after the change.
+    Unknown,
+    /// A node is away for the first time. It may be a replica again before it accepts clients.
+    NodeAway,
+    NodeBack,
 }
 
 impl ReplicaGuard {
@@ -93,14 +107,11 @@ impl ReplicaGuard {
     }
 
     /// Whether a read should try all replicas first, and use its own level only if one is away.
-    ///
-    /// A node that replaces a dead one copies from a single replica. If that one is new and still
-    /// empty, the two are a quorum without data.
     pub(crate) fn prefers_all_to(&self, level: ConsistencyProfile) -> bool {
         matches!(
             level,
             ConsistencyProfile::Read | ConsistencyProfile::Walk | ConsistencyProfile::Heal
-        ) && self.state.lock().suspects_replacement
+        ) && self.state.lock().replacement != Replacement::Unsuspected
     }
 
     /// The data centers whose replicas may lack data, as of the last read.
@@ -151,11 +162,28 @@ impl ReplicaGuard {
         last_refresh.clone()
     }
 
-    fn is_local_node_away(&self) -> bool {
-        let centers = self.connection.topology();
-        centers
-            .get(&self.options.data_center)
-            .is_some_and(|center| center.nodes.values().any(|is_up| !is_up))
+    fn suspect_replacement(&self, state: &GuardState, is_first_view: bool) -> Replacement {
+        let center = &self.options.data_center;
+        // A quorum of one or two replicas is all of them.
+        if state.view.completeness(center) != Completeness::Overlapping
+            || state.view.actual.get(center) <= Some(&2)
+        {
+            return Replacement::Unsuspected;
+        }
+
+        let nodes = self
+            .connection
+            .topology()
+            .remove(center)
+            .unwrap_or_default()
+            .nodes;
+        let is_any_away = nodes.values().any(|is_up| !is_up);
+        match (state.replacement, is_any_away) {
+            (Replacement::NodeBack, _) | (Replacement::NodeAway, false) => Replacement::NodeBack,
+            (_, true) => Replacement::NodeAway,
+            _ if is_first_view => Replacement::Unknown,
+            (unchanged, false) => unchanged,
+        }
     }
 
     fn update(&self, answer: ReplicaView, asked_at: Moment) {
@@ -164,14 +192,12 @@ impl ReplicaGuard {
         let stored_record = answer.record.clone();
         state.view.merge(answer);
         state.expires_at = asked_at.after(MAX_VIEW_AGE);
-        state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center);
         log_change(&previous.incomplete(), &state.view.incomplete());
 
-        // Cassandra does not tell a replacement from a restart, and a new process has seen neither.
         let is_first_view = previous.actual.is_empty();
-        state.suspects_replacement = state.view.completeness(&self.options.data_center)
-            == Completeness::Overlapping
-            && (state.suspects_replacement || is_first_view || self.is_local_node_away());
+        state.replacement = self.suspect_replacement(state, is_first_view);
+        state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center)
+            && state.replacement != Replacement::NodeBack;
 
         // Only now may the driver prefer the new replicas, which answer from their own data first.
         let has_changed = !is_first_view && previous.actual != state.view.actual;

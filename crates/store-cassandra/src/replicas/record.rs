@@ -82,6 +82,20 @@ impl ReplicaRecord {
             changed_at: None,
         }
     }
+
+    /// Takes a later record. Unless that is a confirmation, its writer may have seen fewer changes.
+    fn update(&mut self, mut later: Self) {
+        for (center, factors) in &mut later.factors {
+            if let Some(known) = self.factors.remove(center)
+                && later.changed_at.is_some()
+                && known.first() == factors.first()
+                && known.len() > factors.len()
+            {
+                *factors = known;
+            }
+        }
+        *self = later;
+    }
 }
 
 impl ReplicaView {
@@ -93,7 +107,7 @@ impl ReplicaView {
             self.actual_at = answer.actual_at;
         }
         if answer.record_at > self.record_at {
-            self.record = answer.record;
+            self.record.update(answer.record);
             self.record_at = answer.record_at;
         }
 
@@ -165,7 +179,7 @@ impl ReplicaView {
             let completeness = self.completeness(name);
             let remedy = match self.history(name) {
                 _ if completeness == Completeness::Complete => return None,
-                _ if !self.has_data() => BRING_BACK,
+                _ if !self.has_data() || completeness == Completeness::Truncated => BRING_BACK,
                 None => REBUILD,
                 Some(factors) if factors.is_sorted() => REPAIR,
                 Some(_) => CLEAN_UP,
@@ -316,5 +330,21 @@ mod tests {
         let stored = r#"{"factors":{"dc1":[3,2],"dc2":[3]},"changed_at":0}"#;
         let record: ReplicaRecord = serde_json::from_str(stored).unwrap();
         assert_eq!(record, after(&[3, 2]).record);
+    }
+
+    #[test]
+    fn only_a_confirmation_shortens_the_history() {
+        let mut view = after(&[2, 1, 3]);
+        for (at, factors, expected) in [
+            (1, &[2, 3][..], Completeness::Sparse),
+            (2, &[3], Completeness::Complete),
+        ] {
+            view.merge(ReplicaView {
+                actual_at: at,
+                record_at: Some(at),
+                ..after(factors)
+            });
+            assert_eq!(view.completeness("dc1"), expected);
+        }
     }
 }

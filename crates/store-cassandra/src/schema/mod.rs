@@ -262,12 +262,9 @@ pub(crate) async fn find_versions(
     options: &Options,
 ) -> Result<Option<Versions>, OpenError> {
     let replicas = stored::read(session, options).await?;
-    if replicas.trusts_quorum(&options.data_center) {
-        return read_versions(session, options, Consistency::LocalQuorum).await;
-    }
 
-    // An older schema does not say whether the replicas are complete, so only rows are believed.
-    if replicas.record_at.is_none()
+    // An older schema has no record. In any case, only all replicas show that there is no version.
+    if (replicas.record_at.is_none() || replicas.trusts_quorum(&options.data_center))
         && let Some(versions) = read_versions(session, options, Consistency::LocalQuorum).await?
     {
         return Ok(Some(versions));
