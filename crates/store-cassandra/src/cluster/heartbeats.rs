@@ -146,14 +146,17 @@ impl Core {
         Ok(known.collect())
     }
 
-    /// The last heartbeat of each node of all data centers.
+    /// The last heartbeat of each node of all data centers, also of those that were removed.
     pub(super) async fn read_beats(
         &self,
         level: ConsistencyProfile,
         verb: Verb,
     ) -> StoreResult<Vec<Heartbeat>> {
+        let mut centers = self.session.data_centers();
+        centers.extend(self.session.replicas.recorded_centers());
+
         let mut latest = BTreeMap::<Uuid, Heartbeat>::new();
-        for center in self.session.data_centers() {
+        for center in centers {
             for last in self.read_two_copies(level, verb, &center).await? {
                 if latest
                     .get(&last.node)

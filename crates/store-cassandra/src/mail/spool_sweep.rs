@@ -132,15 +132,17 @@ impl Core {
 
     async fn sweep_dead(&self, dead: Heartbeat) -> StoreResult<()> {
         let deadline = || self.session.deadline(CHANGE_TIMEOUT);
-        // What another data center has acknowledged without this one may still be on its way.
-        let is_near = dead.center == self.membership.data_center();
-        if is_near && !dead.has_stopped {
+        // What another data center has acknowledged without this one may still be on its way,
+        // unless it was removed.
+        let has_all_rows = dead.center == self.membership.data_center()
+            || !self.session.data_centers().contains(&dead.center);
+        if has_all_rows && !dead.has_stopped {
             // Nodes that start later, and those of other data centers, could not tell yet.
             self.end_beat(&dead, NodeEnd::Stopped, deadline()).await?;
         }
         let found = self.sweep_spool_of(&dead).await?;
         let is_second = self.swept_nodes.note(&dead, self.clock().now());
-        if is_second && is_near && found == 0 && !self.has_open_queue(&dead).await? {
+        if is_second && has_all_rows && found == 0 && !self.has_open_queue(&dead).await? {
             self.end_beat(&dead, NodeEnd::Finished, deadline()).await?;
         }
         Ok(())

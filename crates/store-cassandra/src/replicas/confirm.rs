@@ -1,6 +1,6 @@
 //! Records that the actual replicas are complete, once a repair has made them so.
 
-use super::record::{ReplicaCounts, ReplicaRecord};
+use super::record::ReplicaCounts;
 use super::stored;
 use crate::check::repairs::repaired_permille_since;
 use crate::cluster::contact::connect;
@@ -55,7 +55,7 @@ pub async fn confirm_replicas(
         }
     }
 
-    let record = ReplicaRecord::of(view.actual.clone());
+    let record = view.confirmed();
     // Servers may know of changes that they could not store. Only a new record overrules those.
     if record != view.record || evidence == RepairEvidence::Operator {
         if stored::read_agreed(&session, options).await?.actual != view.actual {

@@ -119,6 +119,17 @@ impl ReplicaGuard {
         self.state.lock().view.incomplete()
     }
 
+    /// The data centers that have ever been complete, also those that were removed.
+    pub(crate) fn recorded_centers(&self) -> Vec<String> {
+        self.state
+            .lock()
+            .view
+            .record
+            .all_centers()
+            .cloned()
+            .collect()
+    }
+
     /// Fails while any data center is incomplete. Call it after the read that has not found a row,
     /// before something is deleted for that: the row may be on a replica that was dropped.
     pub(crate) fn check_complete(&self, verb: Verb) -> StoreResult<()> {

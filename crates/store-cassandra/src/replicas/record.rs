@@ -1,6 +1,6 @@
 //! Compares the actual replication of a keyspace with the one that is known to be complete.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,9 @@ pub struct ReplicaRecord {
     /// The timestamp of the last of those changes, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed_at: Option<i64>,
+    /// The data centers that were removed. Their nodes of cassmail may have left work.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    former: BTreeSet<String>,
 }
 
 /// What the schema says about the replicas of a keyspace.
@@ -73,14 +76,27 @@ pub(crate) const NO_DATA: &str = "no data center is known to have all data of th
 
 impl ReplicaRecord {
     /// The record of a keyspace whose replicas are all complete.
-    pub fn of(complete: ReplicaCounts) -> Self {
+    pub(crate) fn of(complete: ReplicaCounts) -> Self {
         let factors = complete
             .into_iter()
             .map(|(center, factor)| (center, vec![factor]));
         Self {
             factors: factors.collect(),
-            changed_at: None,
+            ..Self::default()
         }
+    }
+
+    /// The data centers that have ever been complete.
+    pub(super) fn all_centers(&self) -> impl Iterator<Item = &String> {
+        self.factors.keys().chain(&self.former)
+    }
+
+    /// Replaces the factors, and keeps the names of the data centers that have none any more.
+    fn set_factors(&mut self, factors: BTreeMap<String, Vec<usize>>) {
+        let previous = std::mem::replace(&mut self.factors, factors);
+        self.former.extend(previous.into_keys());
+        self.former
+            .retain(|center| !self.factors.contains_key(center));
     }
 
     /// Takes a later record. Unless that is a confirmation, its writer may have seen fewer changes.
@@ -119,10 +135,20 @@ impl ReplicaView {
         // If the last complete data center is dropped, nothing is served, and that can be undone.
         let is_change = !factors.is_empty() && factors != self.record.factors;
         if is_change && Some(self.actual_at) >= self.record_at {
-            self.record = ReplicaRecord {
-                factors,
-                changed_at: Some(self.actual_at),
-            };
+            self.record.set_factors(factors);
+            self.record.changed_at = Some(self.actual_at);
+        }
+    }
+
+    /// The record which says that the actual replicas are complete.
+    pub fn confirmed(&self) -> ReplicaRecord {
+        let former = self
+            .record
+            .all_centers()
+            .filter(|center| !self.actual.contains_key(*center));
+        ReplicaRecord {
+            former: former.cloned().collect(),
+            ..ReplicaRecord::of(self.actual.clone())
         }
     }
 

@@ -262,7 +262,7 @@ impl State {
     }
 
     pub(super) fn confirm_replicas(&mut self) {
-        self.store_record(ReplicaRecord::of(self.replica_view().actual));
+        self.store_record(self.replica_view().confirmed());
     }
 
     pub(super) fn store_record(&mut self, record: ReplicaRecord) {

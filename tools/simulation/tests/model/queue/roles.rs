@@ -125,3 +125,29 @@ async fn a_data_center_that_comes_back_does_not_send_what_another_one_has_sent()
     cluster.pass(MAX_RECOVERY_TIME).await;
     assert_eq!(restarted.waiting().await, []);
 }
+
+#[tokio::test]
+async fn the_work_of_a_data_center_that_is_removed_at_once_is_finished() {
+    for is_confirmed in [false, true] {
+        let cluster = TestCluster::new(7, TWO_BY_FOUR);
+        let lost = Node::start_in(&cluster, 0, Send).await;
+        let account = lost.account("ann").await;
+        let id = lost.mint();
+        lost.client
+            .inject(Fault::new(Failure::Unavailable).writes().table("mbox"));
+        lost.submit(id, &[account], 1000).await.expect("a receipt");
+        lost.store.abandon().await;
+
+        cluster.model.set_replicas(0, 0);
+        cluster.pass(seconds(10)).await;
+        if is_confirmed {
+            assert!(cluster.model.complete_replicas());
+        }
+        cluster.model.cut(0);
+        let successor = Node::start_in(&cluster, 1, Send).await;
+        cluster.pass(seconds(600) + MAX_RECOVERY_TIME).await;
+
+        assert_eq!(successor.list(account).await.expect("a listing"), [id]);
+        assert_eq!(successor.waiting().await, [id]);
+    }
+}
