@@ -45,10 +45,8 @@ struct GuardState {
     next_note_at: Moment,
 }
 
-/// Whether a node of this data center may have been replaced since an unconfirmed change.
-///
-/// A replacement copies from a single replica. If that one is new and still empty, the two are a
-/// quorum without data. Clients cannot tell a replacement from a restart.
+/// Whether a node of this data center may have been replaced since an unconfirmed change, although
+/// the record has no outage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Replacement {
     #[default]
@@ -57,7 +55,6 @@ enum Replacement {
     Unknown,
     /// A node is away for the first time. It may be a replica again before it accepts clients.
     NodeAway,
-    NodeBack,
 }
 
 impl ReplicaGuard {
@@ -173,13 +170,15 @@ impl ReplicaGuard {
         last_refresh.clone()
     }
 
-    fn suspect_replacement(&self, state: &GuardState, is_first_view: bool) -> Replacement {
+    /// Watches the nodes while the quorums overlap, and adds an outage that has ended to the view.
+    fn watch_outages(&self, state: &mut GuardState, is_first_view: bool) {
         let center = &self.options.data_center;
         // A quorum of one or two replicas is all of them.
         if state.view.completeness(center) != Completeness::Overlapping
             || state.view.actual.get(center) <= Some(&2)
         {
-            return Replacement::Unsuspected;
+            state.replacement = Replacement::Unsuspected;
+            return;
         }
 
         let nodes = self
@@ -188,12 +187,12 @@ impl ReplicaGuard {
             .remove(center)
             .unwrap_or_default()
             .nodes;
-        let is_any_away = nodes.values().any(|is_up| !is_up);
-        match (state.replacement, is_any_away) {
-            (Replacement::NodeBack, _) | (Replacement::NodeAway, false) => Replacement::NodeBack,
-            (_, true) => Replacement::NodeAway,
-            _ if is_first_view => Replacement::Unknown,
-            (unchanged, false) => unchanged,
+        if nodes.values().any(|is_up| !is_up) {
+            state.replacement = Replacement::NodeAway;
+        } else if state.replacement == Replacement::NodeAway {
+            state.view.record.outages.insert(center.clone());
+        } else if is_first_view {
+            state.replacement = Replacement::Unknown;
         }
     }
 
@@ -203,21 +202,20 @@ impl ReplicaGuard {
         let stored_record = answer.record.clone();
         state.view.merge(answer);
         state.expires_at = asked_at.after(MAX_VIEW_AGE);
-        log_change(&previous.incomplete(), &state.view.incomplete());
 
         let is_first_view = previous.actual.is_empty();
-        state.replacement = self.suspect_replacement(state, is_first_view);
-        state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center)
-            && state.replacement != Replacement::NodeBack;
+        self.watch_outages(state, is_first_view);
+        state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center);
+        log_change(&previous.incomplete(), &state.view.incomplete());
 
         // Only now may the driver prefer the new replicas, which answer from their own data first.
-        let has_changed = !is_first_view && previous.actual != state.view.actual;
-        if has_changed {
+        if !is_first_view && previous.actual != state.view.actual {
             let connection = Arc::clone(&self.connection);
             tokio::spawn(async move { connection.refresh_routes().await });
         }
 
-        if state.view.record != stored_record && (has_changed || asked_at >= state.next_note_at) {
+        let is_note_due = state.view.record != previous.record || asked_at >= state.next_note_at;
+        if state.view.record != stored_record && is_note_due {
             state.next_note_at = asked_at.after(NOTE_INTERVAL);
             tokio::spawn(note_changes(
                 Arc::clone(&self.connection),

@@ -17,6 +17,12 @@ pub struct ReplicaRecord {
     /// The timestamp of the last of those changes, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed_at: Option<i64>,
+    /// The data centers in which a node has been away and has come back since their change.
+    ///
+    /// Clients cannot tell a restart from a replacement, which copies from a single replica. If
+    /// that one is new and still empty, the two are a quorum without data.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) outages: BTreeSet<String>,
     /// The data centers that were removed. Their nodes of cassmail may have left work.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     former: BTreeSet<String>,
@@ -105,9 +111,11 @@ impl ReplicaRecord {
             if let Some(known) = self.factors.remove(center)
                 && later.changed_at.is_some()
                 && known.first() == factors.first()
-                && known.len() > factors.len()
             {
-                *factors = known;
+                later.outages.extend(self.outages.take(center));
+                if known.len() > factors.len() {
+                    *factors = known;
+                }
             }
         }
         *self = later;
@@ -178,6 +186,10 @@ impl ReplicaView {
             }
             lowest = lowest.min(factor);
             copies = copies.min(quorum(factor).saturating_sub(factor - lowest));
+        }
+
+        if self.record.outages.contains(center) {
+            copies = copies.min(1);
         }
 
         if copies + quorum(actual) > actual {
@@ -356,6 +368,10 @@ mod tests {
         let stored = r#"{"factors":{"dc1":[3,2],"dc2":[3]},"changed_at":0}"#;
         let record: ReplicaRecord = serde_json::from_str(stored).unwrap();
         assert_eq!(record, after(&[3, 2]).record);
+
+        let stored = r#"{"factors":{"dc1":[2,3]},"outages":["dc1"],"former":["dc2"]}"#;
+        let record: ReplicaRecord = serde_json::from_str(stored).unwrap();
+        assert!(record.outages.contains("dc1") && record.former.contains("dc2"));
     }
 
     #[test]

@@ -138,4 +138,11 @@ async fn a_node_that_is_replaced_before_the_repair_hides_no_mail() {
             assert_eq!(server.list(*account).await.unwrap(), [*id], "{state:?}");
         }
     }
+
+    // A process that has not seen the replacement must not believe the two nodes that are left.
+    server.store.close().await.unwrap();
+    cluster.model.set_node(1, NodeState::Down);
+    cluster.pass(SETTLING_TIME).await;
+    let restarted = cluster.server(0).await;
+    assert!(restarted.list(mailboxes[0].0).await.is_err());
 }
