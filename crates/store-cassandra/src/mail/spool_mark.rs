@@ -48,6 +48,8 @@ enum RecordState {
     UnderWay,
     /// To be swept.
     Failed,
+    /// To be swept; the last sweep has not found it undone.
+    Missed,
 }
 
 impl OpenRecords {
@@ -59,12 +61,22 @@ impl OpenRecords {
         self.with(|state| state.undone.insert(record, RecordState::Failed));
     }
 
+    /// Notes that a sweep has not found the record undone. Only the second sweep in a row is
+    /// believed: for a few seconds after a change of the replication, a read can miss a row.
+    pub(super) fn miss(&self, record: SpoolKey) {
+        self.with(|state| {
+            if state.undone.remove(&record) == Some(RecordState::Failed) {
+                state.undone.insert(record, RecordState::Missed);
+            }
+        });
+    }
+
     /// The records that have to be swept, by their slots.
     pub(super) fn failed(&self) -> BTreeMap<NodeSlot, BTreeSet<MessageId>> {
         self.with(|state| {
             let mut failed = BTreeMap::<_, BTreeSet<_>>::new();
             for (record, undone) in &state.undone {
-                if *undone == RecordState::Failed {
+                if *undone != RecordState::UnderWay {
                     failed.entry(record.place).or_default().insert(record.id);
                 }
             }
@@ -166,5 +178,26 @@ mod tests {
         }
         assert_eq!(state.low_slot(place(1, 10)), place(1, 7));
         assert_eq!(state.low_slot(place(2, 10)), place(2, 10), "a new node");
+    }
+
+    #[test]
+    fn a_record_is_forgotten_only_after_two_misses_in_a_row() {
+        let records = OpenRecords::default();
+        let record = SpoolKey {
+            place: NodeSlot {
+                node: Uuid::nil(),
+                slot: 1,
+            },
+            id: MessageId::from_key([1; 16]),
+        };
+
+        for _ in 0..2 {
+            records.fail(record);
+            records.miss(record);
+            assert_eq!(records.failed().len(), 1);
+        }
+
+        records.miss(record);
+        assert!(records.failed().is_empty());
     }
 }

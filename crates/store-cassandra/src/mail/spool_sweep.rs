@@ -102,14 +102,21 @@ impl Core {
         let mut undone = self.undone_records(place).await?;
         let mut sweeps = Vec::with_capacity(ids.len());
         for id in ids {
-            let (key, record) = (SpoolKey { place, id }, undone.remove(&id));
+            let key = SpoolKey { place, id };
+            let Some(record) = undone.remove(&id) else {
+                self.open_records.miss(key);
+                continue;
+            };
+
             sweeps.push(async move {
-                if let Some(record) = record {
-                    let swept = self.sweep_record(key, record, RecordOwner::ThisProcess);
-                    swept.await?;
+                let result = self
+                    .sweep_record(key, record, RecordOwner::ThisProcess)
+                    .await;
+                match result {
+                    Ok(()) => self.open_records.done(key),
+                    Err(_) => self.open_records.fail(key),
                 }
-                self.open_records.done(key);
-                Ok(())
+                result
             });
         }
         try_each(MAX_CONCURRENT_SWEEPS, sweeps).await
