@@ -55,14 +55,13 @@ pub async fn confirm_replicas(
         }
     }
 
-    let record = view.confirmed();
     // Servers may know of changes that they could not store. Only a new record overrules those.
-    if record != view.record || evidence == RepairEvidence::Operator {
+    if !view.is_confirmed() || evidence == RepairEvidence::Operator {
         if stored::read_agreed(&session, options).await?.actual != view.actual {
             let reason = "the replication has changed meanwhile";
             return Err(OpenError::other("confirm the replicas")(reason).into());
         }
-        stored::write(&session, options, &record).await?;
+        stored::write(&session, options, &view.confirmed()).await?;
     }
     Ok(view.actual)
 }

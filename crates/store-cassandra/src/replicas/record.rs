@@ -17,6 +17,9 @@ pub struct ReplicaRecord {
     /// The timestamp of the last of those changes, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed_at: Option<i64>,
+    /// The number of confirmations. Cassandra would ignore one that leaves the record as it is.
+    #[serde(default)]
+    confirmations: u64,
     /// The data centers in which a node has been away and has come back since their change.
     ///
     /// Clients cannot tell a restart from a replacement, which copies from a single replica. If
@@ -109,8 +112,7 @@ impl ReplicaRecord {
     fn update(&mut self, mut later: Self) {
         for (center, factors) in &mut later.factors {
             if let Some(known) = self.factors.remove(center)
-                && later.changed_at.is_some()
-                && known.first() == factors.first()
+                && later.confirmations == self.confirmations
             {
                 later.outages.extend(self.outages.take(center));
                 if known.len() > factors.len() {
@@ -148,6 +150,11 @@ impl ReplicaView {
         }
     }
 
+    /// Whether the record names exactly the actual replicas, as complete.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.record.factors == self.confirmed().factors
+    }
+
     /// The record which says that the actual replicas are complete.
     pub fn confirmed(&self) -> ReplicaRecord {
         let former = self
@@ -155,6 +162,7 @@ impl ReplicaView {
             .all_centers()
             .filter(|center| !self.actual.contains_key(*center));
         ReplicaRecord {
+            confirmations: self.record.confirmations.wrapping_add(1),
             former: former.cloned().collect(),
             ..ReplicaRecord::of(self.actual.clone())
         }
@@ -377,16 +385,25 @@ mod tests {
     #[test]
     fn only_a_confirmation_shortens_the_history() {
         let mut view = after(&[2, 1, 3]);
-        for (at, factors, expected) in [
-            (1, &[2, 3][..], Completeness::Sparse),
-            (2, &[3], Completeness::Complete),
+        let shorter = after(&[2, 3]);
+        for (at, record, expected) in [
+            (1, shorter.record.clone(), Completeness::Sparse),
+            (2, shorter.confirmed(), Completeness::Complete),
         ] {
             view.merge(ReplicaView {
+                actual: shorter.actual.clone(),
                 actual_at: at,
+                record,
                 record_at: Some(at),
-                ..after(factors)
             });
             assert_eq!(view.completeness("dc1"), expected);
         }
+    }
+
+    #[test]
+    fn a_confirmation_also_changes_a_complete_record() {
+        let view = after(&[3]);
+        assert!(view.is_confirmed());
+        assert_ne!(view.confirmed(), view.record);
     }
 }
