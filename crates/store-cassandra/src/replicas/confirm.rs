@@ -38,8 +38,11 @@ pub async fn confirm_replicas(
 ) -> Result<ReplicaCounts, ConfirmError> {
     checked_keyspace(&options.keyspace)?;
     let session = connect(options).await?;
-    schema::check(&session, options).await?;
     let view = stored::read_agreed(&session, options).await?;
+    // The check may need all replicas, and the confirmation is what ends that need.
+    if view.record_at.is_none() {
+        schema::check(&session, options).await?;
+    }
 
     if evidence == RepairEvidence::History && !view.incomplete().is_empty() {
         if !view.has_data() {
