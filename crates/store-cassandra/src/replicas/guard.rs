@@ -3,6 +3,7 @@
 //! No read is sent on a view of the replicas that is older than two seconds. So nothing polls in an
 //! idle process, and one that was paused or cut off does not act on what it knew before.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,23 +39,16 @@ struct GuardState {
     view: ReplicaView,
     /// Whether the quorums of this data center are believed. Each read asks that.
     trusts_quorum: bool,
-    replacement: Replacement,
+    /// Whether a node may have been replaced since an unconfirmed change, although the record has
+    /// no outage: this process has started after the change, or a node is away. A replacement is
+    /// a replica before it accepts clients.
+    suspects_replacement: bool,
+    /// The nodes of this data center that were away at the last refresh, while quorums overlap.
+    away_nodes: BTreeSet<String>,
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
     next_note_at: Moment,
-}
-
-/// Whether a node of this data center may have been replaced since an unconfirmed change, although
-/// the record has no outage.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Replacement {
-    #[default]
-    Unsuspected,
-    /// This process has started after the change.
-    Unknown,
-    /// A node is away for the first time. It may be a replica again before it accepts clients.
-    NodeAway,
 }
 
 impl ReplicaGuard {
@@ -108,7 +102,7 @@ impl ReplicaGuard {
         matches!(
             level,
             ConsistencyProfile::Read | ConsistencyProfile::Walk | ConsistencyProfile::Heal
-        ) && self.state.lock().replacement != Replacement::Unsuspected
+        ) && self.state.lock().suspects_replacement
     }
 
     /// The data centers whose replicas may lack data, as of the last read.
@@ -170,14 +164,15 @@ impl ReplicaGuard {
         last_refresh.clone()
     }
 
-    /// Watches the nodes while the quorums overlap, and adds an outage that has ended to the view.
+    /// Watches the nodes while the quorums overlap, which covers the first failure of one node.
     fn watch_outages(&self, state: &mut GuardState, is_first_view: bool) {
         let center = &self.options.data_center;
         // A quorum of one or two replicas is all of them.
         if state.view.completeness(center) != Completeness::Overlapping
             || state.view.actual.get(center) <= Some(&2)
         {
-            state.replacement = Replacement::Unsuspected;
+            state.suspects_replacement = false;
+            state.away_nodes.clear();
             return;
         }
 
@@ -187,13 +182,17 @@ impl ReplicaGuard {
             .remove(center)
             .unwrap_or_default()
             .nodes;
-        if nodes.values().any(|is_up| !is_up) {
-            state.replacement = Replacement::NodeAway;
-        } else if state.replacement == Replacement::NodeAway {
+        let away_nodes: BTreeSet<_> = nodes
+            .into_iter()
+            .filter_map(|(address, is_up)| (!is_up).then_some(address))
+            .collect();
+
+        let is_any_back = !state.away_nodes.is_subset(&away_nodes);
+        if is_any_back || away_nodes.len() > 1 {
             state.view.record.outages.insert(center.clone());
-        } else if is_first_view {
-            state.replacement = Replacement::Unknown;
         }
+        state.suspects_replacement |= is_first_view || !away_nodes.is_empty();
+        state.away_nodes = away_nodes;
     }
 
     fn update(&self, answer: ReplicaView, asked_at: Moment) {

@@ -20,7 +20,7 @@ pub struct ReplicaRecord {
     /// The number of confirmations. Cassandra would ignore one that leaves the record as it is.
     #[serde(default)]
     confirmations: u64,
-    /// The data centers in which a node has been away and has come back since their change.
+    /// The data centers in which a node may have been replaced since their change.
     ///
     /// Clients cannot tell a restart from a replacement, which copies from a single replica. If
     /// that one is new and still empty, the two are a quorum without data.

@@ -146,3 +146,27 @@ async fn a_node_that_is_replaced_before_the_repair_hides_no_mail() {
     let restarted = cluster.server(0).await;
     assert!(restarted.list(mailboxes[0].0).await.is_err());
 }
+
+#[tokio::test]
+async fn a_node_that_fails_while_another_one_is_replaced_stops_the_mail() {
+    let cluster = TestCluster::new(
+        1,
+        Layout {
+            data_centers: 1,
+            nodes: 3,
+            replicas: 2,
+        },
+    );
+    let server = cluster.server(0).await;
+    let bob = server.account("bob").await;
+    cluster.model.set_replicas(0, 3);
+    cluster.model.set_node(0, NodeState::Down);
+    cluster.pass(SETTLING_TIME).await;
+
+    cluster.model.wipe_node(0);
+    cluster.model.set_node(1, NodeState::Down);
+    cluster.model.set_node(0, NodeState::Up);
+    cluster.pass(SETTLING_TIME).await;
+
+    assert!(server.list(bob).await.is_err());
+}
