@@ -105,6 +105,11 @@ fn replicas_that_were_dropped_count_only_after_another_repair() {
     site.typed("systemctl restart cassmail");
     site.wait_until_mail_flows();
     life.judge.visit_all(Server::First);
+
+    // Mail needs all nodes now, so the confirmation must not.
+    life.alter_keyspaces("Raise the replicas", "'dc1': 3");
+    site.typed("lab kill 3; cassmail store confirm-replicas --force");
+    site.wait_for(record, "[3]");
 }
 
 struct Life<'a> {
