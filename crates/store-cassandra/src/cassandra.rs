@@ -384,7 +384,9 @@ impl Store for Cassandra {
             return Health::Unreachable(obstacle);
         }
         if self.core.session.is_silent() {
-            return Health::Unreachable(self.core.session.availability.cause().to_owned());
+            let session = &self.core.session;
+            let cause = session.availability.cause(session.replicas.needs_all());
+            return Health::Unreachable(cause.to_owned());
         }
         if self.core.is_full() {
             return Health::Full;

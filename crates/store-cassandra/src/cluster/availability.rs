@@ -80,9 +80,14 @@ impl Availability {
     }
 
     /// Why requests fail, for people.
-    pub(crate) fn cause(&self) -> &'static str {
-        let refusal = self.with(|failing| (*failing)?.refusal);
-        refusal.unwrap_or("Cassandra does not respond in this data center")
+    pub(crate) fn cause(&self, needs_all_replicas: bool) -> &'static str {
+        match self.with(|failing| (*failing)?.refusal) {
+            Some(refusal) => refusal,
+            None if needs_all_replicas => {
+                "a replica is missing, and all are needed until they are confirmed"
+            }
+            None => "Cassandra does not respond in this data center",
+        }
     }
 
     pub(crate) fn is_silent(&self) -> bool {

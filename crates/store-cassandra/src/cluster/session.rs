@@ -389,13 +389,21 @@ impl CqlSession {
             | ConsistencyProfile::Heal
             | ConsistencyProfile::Proof => self.has_other_centers(),
         };
+        let shows_service = match profile {
+            ConsistencyProfile::Nearest | ConsistencyProfile::WalkNearest => false,
+            // Writes still succeed while the reads for each mail and login fail.
+            ConsistencyProfile::Write
+            | ConsistencyProfile::WriteLocal
+            | ConsistencyProfile::Majority => !self.replicas.needs_all(),
+            ConsistencyProfile::Read
+            | ConsistencyProfile::Walk
+            | ConsistencyProfile::Heal
+            | ConsistencyProfile::Proof => true,
+        };
+
         match done {
-            Ok(_)
-                if matches!(
-                    profile,
-                    ConsistencyProfile::Nearest | ConsistencyProfile::WalkNearest
-                ) => {}
-            Ok(_) => self.availability.answered(),
+            Ok(_) if shows_service => self.availability.answered(),
+            Ok(_) => {}
             Err(error) => {
                 let is_unanswered = matches!(error, ExecutionError::RequestTimeout(_))
                     || Verdict::of(error) == Verdict::Unreached;

@@ -97,6 +97,11 @@ impl ReplicaGuard {
         }
     }
 
+    /// Whether reads need all replicas, as of the last one.
+    pub(crate) fn needs_all(&self) -> bool {
+        !self.state.lock().trusts_quorum
+    }
+
     /// Whether a read should try all replicas first, and use its own level only if one is away.
     pub(crate) fn prefers_all_to(&self, level: ConsistencyProfile) -> bool {
         matches!(

@@ -269,7 +269,19 @@ pub(crate) async fn find_versions(
     {
         return Ok(Some(versions));
     }
-    read_versions(session, options, Consistency::All).await
+
+    let versions = read_versions(session, options, Consistency::All).await;
+    match (versions, replicas.incomplete().pop()) {
+        (Err(error @ OpenError::Other { .. }), Some(center)) if replicas.record_at.is_some() => {
+            tracing::debug!(?error, "version of the schema not read");
+            let reason = format!(
+                "{center}. First start or replace the missing Cassandra nodes. {}",
+                center.remedy
+            );
+            Err(OpenError::other("read all replicas")(reason))
+        }
+        (versions, _) => versions,
+    }
 }
 
 /// Repeats a query while it fails with a temporary error, for some seconds.

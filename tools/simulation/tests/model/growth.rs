@@ -169,4 +169,14 @@ async fn a_node_that_fails_while_another_one_is_replaced_stops_the_mail() {
     cluster.pass(SETTLING_TIME).await;
 
     assert!(server.list(bob).await.is_err());
+
+    // The heartbeats are still written, which must not look like a recovery.
+    for _ in 0..60 {
+        cluster.pass(Duration::from_secs(1)).await;
+        let health = server.store.health();
+        assert!(
+            matches!(&health, Health::Unreachable(cause) if cause.contains("confirmed")),
+            "{health:?}"
+        );
+    }
 }

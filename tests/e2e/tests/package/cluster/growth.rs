@@ -108,8 +108,10 @@ fn replicas_that_were_dropped_count_only_after_another_repair() {
 
     // Mail needs all nodes now, so the confirmation must not.
     life.alter_keyspaces("Raise the replicas", "'dc1': 3");
-    site.typed("lab kill 3; cassmail store confirm-replicas --force");
-    site.wait_for(record, "[3]");
+    site.typed("lab kill 3");
+    site.wait_for("cassmail status", "all are needed until");
+    site.typed("cassmail store confirm-replicas --force");
+    site.wait_until_mail_flows();
 }
 
 struct Life<'a> {
