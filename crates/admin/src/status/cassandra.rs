@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::attention::{item, named_item};
 use super::node_reports::NodeReport;
-use crate::api::cluster::DiskInfo;
-use crate::api::status::{AttentionItem, AttentionKind as Kind};
+use crate::api::cluster::{DataCenterInfo, DiskInfo};
+use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::control::{CassandraCondition, IncompleteReplicas, Topology};
 use crate::server::Api;
 
@@ -124,6 +124,7 @@ pub(super) fn replica_items(api: &Api) -> Vec<AttentionItem> {
     };
 
     let mut items = Vec::from_iter(failing_nodes_item(&topology));
+    items.extend(topology.data_centers.iter().filter_map(missing_nodes_item));
     items.extend(topology.incomplete.iter().map(incomplete_item));
     if let Some(remedy) = &api.monitoring.status.cassandra.lock().remedy_for_logins {
         let sentence = "The keyspace system_auth does not have its replicas in this data center.";
@@ -151,6 +152,21 @@ fn failing_nodes_item(topology: &Topology) -> Option<AttentionItem> {
     let remedy = "Start Cassandra there, or check its network: one more failure can stop the mail. \
         A node that was away for three hours needs a full repair; after ten days, replace it.";
     Some(with_remedy(item, remedy))
+}
+
+/// A replica without a node is as bad as one on a dead node, and Cassandra only warns of it once.
+fn missing_nodes_item(center: &DataCenterInfo) -> Option<AttentionItem> {
+    let name = center.name.clone()?;
+    let nodes = center.cassandra_nodes.len() as u64;
+    let replicas = center.replicas.filter(|replicas| *replicas > nodes)?;
+
+    let sentence = format!("{name} has {replicas} replicas, but Cassandra nodes for only {nodes}.");
+    let remedy = "Add Cassandra nodes there, or lower the replicas.";
+    Some(AttentionItem {
+        urgency: Urgency::Now,
+        names: vec![name],
+        ..with_remedy(item(Kind::IncompleteReplicas, sentence), remedy)
+    })
 }
 
 fn incomplete_item(center: &IncompleteReplicas) -> AttentionItem {

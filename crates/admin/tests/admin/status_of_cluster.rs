@@ -393,3 +393,21 @@ async fn failing_nodes_and_incomplete_replicas_are_named_also_while_the_store_is
     assert_eq!(api.metrics.store_failing_nodes.get(), 1);
     assert_eq!(api.metrics.store_incomplete_data_centers.get(), 1);
 }
+
+#[tokio::test]
+async fn a_data_center_with_more_replicas_than_nodes_is_named() {
+    let (api, _) = two_nodes();
+    let short_center = DataCenterInfo {
+        replicas: Some(2),
+        ..data_center("dc2", true)
+    };
+    *api.store_control.topology.lock() = Some(Topology {
+        data_centers: vec![data_center("dc1", true), short_center],
+        ..Topology::default()
+    });
+
+    assert_eq!(
+        item(&api, "incomplete_replicas").await["names"],
+        json!(["dc2"])
+    );
+}
