@@ -115,6 +115,8 @@ pub struct CassandraCondition {
     /// Whether a repair is overdue, or the statement that would allow the question. None without
     /// an answer.
     pub is_repair_overdue: Option<Result<bool, String>>,
+    /// The password or certificate that a node has refused, as a clause.
+    pub refusal: Option<&'static str>,
     /// What to do if the keyspace of the roles lacks replicas.
     pub remedy_for_logins: Option<String>,
 }

@@ -123,10 +123,11 @@ pub(super) fn replica_items(api: &Api) -> Vec<AttentionItem> {
         return Vec::new();
     };
 
-    let mut items = Vec::from_iter(failing_nodes_item(&topology));
+    let condition = api.monitoring.status.cassandra.lock();
+    let mut items = Vec::from_iter(failing_nodes_item(&topology, condition.refusal));
     items.extend(topology.data_centers.iter().filter_map(missing_nodes_item));
     items.extend(topology.incomplete.iter().map(incomplete_item));
-    if let Some(remedy) = &api.monitoring.status.cassandra.lock().remedy_for_logins {
+    if let Some(remedy) = &condition.remedy_for_logins {
         let sentence = "The keyspace system_auth does not have its replicas in this data center.";
         items.push(with_remedy(
             item(Kind::IncompleteReplicas, sentence.to_owned()),
@@ -136,7 +137,7 @@ pub(super) fn replica_items(api: &Api) -> Vec<AttentionItem> {
     items
 }
 
-fn failing_nodes_item(topology: &Topology) -> Option<AttentionItem> {
+fn failing_nodes_item(topology: &Topology, refusal: Option<&str>) -> Option<AttentionItem> {
     let names = topology.failing_nodes();
     let words = [
         "Cassandra node is down or cut off",
@@ -149,6 +150,12 @@ fn failing_nodes_item(topology: &Topology) -> Option<AttentionItem> {
         names.len() as u64,
     )?;
 
+    if let Some(refusal) = refusal {
+        return Some(with_remedy(
+            item,
+            &format!("Check the credentials: {refusal}."),
+        ));
+    }
     let remedy = "Start Cassandra there, or check its network: one more failure can stop the mail. \
         A node that was away for three hours needs a full repair; after ten days, replace it.";
     Some(with_remedy(item, remedy))

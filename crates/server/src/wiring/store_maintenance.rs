@@ -324,6 +324,7 @@ async fn condition(store: &Cassandra) -> CassandraCondition {
             RepairState::Hidden(grant) => Err(grant),
             known => Ok(known == RepairState::Overdue),
         }),
+        refusal: measured.refusal,
         remedy_for_logins: measured.remedy_for_logins,
         ..CassandraCondition::default()
     };

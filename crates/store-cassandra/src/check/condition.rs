@@ -12,6 +12,7 @@ use scylla::cluster::Node;
 
 use super::{CheckedCluster, failing_nodes, guardrails, nodes, repairs, replication, settings};
 use crate::Options;
+use crate::cluster::contact::refused_credentials;
 use crate::cluster::node_query::{QueryError, grant, query_node};
 use crate::statements::node_queries;
 
@@ -24,6 +25,8 @@ pub struct ClusterCondition {
     pub repair: Option<RepairState>,
     /// The addresses of the nodes that accept connections, but fail their requests.
     pub failing_nodes: BTreeSet<String>,
+    /// The password or certificate that a node has refused, as a clause.
+    pub refusal: Option<&'static str>,
     /// What to do if the keyspace of the roles lacks replicas in this data center.
     pub remedy_for_logins: Option<String>,
 }
@@ -72,7 +75,13 @@ pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCond
     )
     .await;
 
+    // Open connections never log in again, so only nodes that have restarted refuse.
+    let refusal = conditions
+        .iter()
+        .find_map(|condition| refused_credentials(&condition.as_ref().err()?.to_string()));
+
     ClusterCondition {
+        refusal,
         nodes: conditions.into_iter().flatten().collect(),
         failing_nodes,
         remedy_for_logins,

@@ -26,7 +26,7 @@ const REFUSALS: [(&str, &str); 6] = [
         "Cassandra requires a login (store.cassandra.user and password_file)",
     ),
     (
-        "Unable to perform auth",
+        NO_ROLES,
         "Cassandra cannot read its roles: too few nodes of this data center respond, or the \
          keyspace system_auth lacks replicas here",
     ),
@@ -41,6 +41,7 @@ const REFUSALS: [(&str, &str); 6] = [
         "Cassandra refuses the certificate of cassmail (store.cassandra.certificate)",
     ),
 ];
+const NO_ROLES: &str = "Unable to perform auth";
 const NO_LOGIN: &str = "Authentication is required";
 const REFUSED_LOGIN: &str = "Cassandra refuses the login (store.cassandra.user and password_file)";
 
@@ -50,6 +51,11 @@ pub(super) fn refusal(error: &str) -> Option<&'static str> {
         .iter()
         .find(|(phrase, _)| error.contains(phrase))
         .map(|(_, meaning)| *meaning)
+}
+
+/// Like [`refusal`], but none for a node that cannot read the roles, and so refuses everyone.
+pub(crate) fn refused_credentials(error: &str) -> Option<&'static str> {
+    refusal(error).filter(|_| !error.contains(NO_ROLES))
 }
 
 impl OpenError {

@@ -35,6 +35,8 @@ fn new_passwords_and_certificates_are_used_without_a_restart() {
 
     install_certificates();
     site.wait_for("cassmail status", "Cassandra refuses the login");
+    // The node must not look dead: in a larger cluster, its item is the only one.
+    site.wait_for("cassmail status", "Check the credentials");
 
     site.follow(OPERATION_PAGE, "Change passwords and certificates");
     site.wait_until_mail_flows();
