@@ -37,7 +37,7 @@ pub(super) async fn findings(cluster: &CheckedCluster<'_>, nodes: &[QueriedNode]
     findings
 }
 
-/// A warning for each data center whose replicas may lack data.
+/// A finding for each data center whose replicas may lack data; a failure if that stops all mail.
 pub(super) async fn of_completeness(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
     let keyspace = &cluster.options.keyspace;
     match stored::read_once(cluster.session, keyspace, None).await {
@@ -45,7 +45,13 @@ pub(super) async fn of_completeness(cluster: &CheckedCluster<'_>) -> Vec<Finding
         Ok(view) => view
             .incomplete()
             .iter()
-            .map(|center| Finding::warning(keyspace, center.to_string(), center.remedy))
+            .map(|center| {
+                if view.has_dropped_data() {
+                    Finding::failure(keyspace, center.to_string(), center.remedy)
+                } else {
+                    Finding::warning(keyspace, center.to_string(), center.remedy)
+                }
+            })
             .collect(),
         Err(error) => vec![cluster.unreadable(keyspace, "system_schema", &error.into())],
     }

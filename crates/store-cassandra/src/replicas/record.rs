@@ -65,6 +65,8 @@ pub struct IncompleteCenter {
     /// The name of the data center.
     pub name: String,
     completeness: Completeness,
+    /// The highest replication factor since the last confirmation.
+    max_factor: usize,
     /// What the operator has to do, as a sentence.
     pub remedy: &'static str,
 }
@@ -219,6 +221,11 @@ impl ReplicaView {
             .any(|center| self.completeness(center) <= Completeness::Sparse)
     }
 
+    /// Whether the replicas with the data were dropped. A keyspace for a restore never had any.
+    pub(crate) fn has_dropped_data(&self) -> bool {
+        !self.has_data() && !self.record.factors.is_empty()
+    }
+
     /// The data centers that have replicas, and are not complete.
     pub(crate) fn incomplete(&self) -> Vec<IncompleteCenter> {
         let describe = |name: &String| {
@@ -233,6 +240,7 @@ impl ReplicaView {
             Some(IncompleteCenter {
                 name: name.clone(),
                 completeness,
+                max_factor: self.history(name).into_iter().flatten().max().unwrap_or(0),
                 remedy,
             })
         };
@@ -258,7 +266,10 @@ impl fmt::Display for IncompleteCenter {
         let consequence = match self.completeness {
             Completeness::Complete | Completeness::Overlapping => "",
             Completeness::Sparse => ", so mail there stops while any Cassandra node is away",
-            Completeness::Truncated => ", since too many were dropped at once",
+            Completeness::Truncated => &format!(
+                ", since too many of the former {} were dropped",
+                self.max_factor
+            ),
             Completeness::Empty => ", so no mail is accepted there",
         };
         write!(
@@ -352,7 +363,7 @@ mod tests {
         mistake.actual.remove("dc2");
 
         view.merge(mistake);
-        assert!(!view.has_data());
+        assert!(view.has_dropped_data());
 
         view.merge(after(&[0, 3]));
         assert_eq!(view.completeness("dc2"), Completeness::Complete);
