@@ -169,13 +169,12 @@ impl ReplicaGuard {
         last_refresh.clone()
     }
 
-    /// Watches the nodes while the quorums overlap, which covers the first failure of one node.
+    /// Watches the nodes while the quorums overlap, which covers the first failure of one rack.
     fn watch_outages(&self, state: &mut GuardState, is_first_view: bool) {
         let center = &self.options.data_center;
+        let factor = state.view.actual.get(center).copied().unwrap_or(0);
         // A quorum of one or two replicas is all of them.
-        if state.view.completeness(center) != Completeness::Overlapping
-            || state.view.actual.get(center) <= Some(&2)
-        {
+        if state.view.completeness(center) != Completeness::Overlapping || factor <= 2 {
             state.suspects_replacement = false;
             state.away_nodes.clear();
             return;
@@ -187,13 +186,14 @@ impl ReplicaGuard {
             .remove(center)
             .unwrap_or_default()
             .nodes;
+        let rack_size = nodes.len().div_ceil(factor);
         let away_nodes: BTreeSet<_> = nodes
             .into_iter()
             .filter_map(|(address, is_up)| (!is_up).then_some(address))
             .collect();
 
         let is_any_back = !state.away_nodes.is_subset(&away_nodes);
-        if is_any_back || away_nodes.len() > 1 {
+        if is_any_back || away_nodes.len() > rack_size {
             state.view.record.outages.insert(center.clone());
         }
         state.suspects_replacement |= is_first_view || !away_nodes.is_empty();
