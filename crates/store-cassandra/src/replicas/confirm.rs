@@ -39,8 +39,8 @@ pub async fn confirm_replicas(
     checked_keyspace(&options.keyspace)?;
     let session = connect(options).await?;
     let view = stored::read_agreed(&session, options).await?;
-    // The check may need all replicas, and the confirmation is what ends that need.
-    if view.record_at.is_none() {
+    // Otherwise the check needs all replicas, and the confirmation is what ends that need.
+    if view.record_at.is_none() || view.trusts_quorum(&options.data_center) {
         schema::check(&session, options).await?;
     }
 
