@@ -150,15 +150,14 @@ fn failing_nodes_item(topology: &Topology, refusal: Option<&str>) -> Option<Atte
         names.len() as u64,
     )?;
 
-    if let Some(refusal) = refusal {
-        return Some(with_remedy(
-            item,
-            &format!("Check the credentials: {refusal}."),
-        ));
-    }
+    let first_step =
+        refusal.map(|refusal| format!("Check the credentials: {refusal}. Otherwise: "));
     let remedy = "Start Cassandra there, or check its network: one more failure can stop the mail. \
         A node that was away for three hours needs a full repair; after ten days, replace it.";
-    Some(with_remedy(item, remedy))
+    Some(with_remedy(
+        item,
+        &(first_step.unwrap_or_default() + remedy),
+    ))
 }
 
 /// A replica without a node is as bad as one on a dead node, and Cassandra only warns of it once.

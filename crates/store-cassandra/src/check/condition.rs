@@ -75,10 +75,13 @@ pub(crate) async fn measure(session: &Session, options: &Options) -> ClusterCond
     )
     .await;
 
-    // Open connections never log in again, so only nodes that have restarted refuse.
-    let refusal = conditions
+    // Open connections never log in again, so only nodes that have restarted refuse. Those of a
+    // new data center also refuse the right password, until they have the roles.
+    let refusal = nodes
         .iter()
-        .find_map(|condition| refused_credentials(&condition.as_ref().err()?.to_string()));
+        .zip(&conditions)
+        .filter(|(node, _)| node.datacenter.as_ref() == Some(&options.data_center))
+        .find_map(|(_, condition)| refused_credentials(&condition.as_ref().err()?.to_string()));
 
     ClusterCondition {
         refusal,
