@@ -13,6 +13,8 @@ is_active() { [ -f "$number" ] && kill -0 "$(cat "$number")" 2> /dev/null; }
 
 start() {
     is_active && return
+    # The file of a server that has failed would end the wait below too early.
+    rm -f "$number"
     install -d -m 0750 -o cassmail -g cassmail /run/cassmail
     # As the unit says: this user, and one privilege.
     setsid sh -c 'echo $$ > "$0"; exec "$@"' "$number" \
