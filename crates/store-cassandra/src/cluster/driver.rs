@@ -200,9 +200,15 @@ impl Connection for Driver {
             let count = replicas.map(|all| all.get(&name).copied().unwrap_or_default());
             let center = centers.entry(name).or_default();
             center.replicas = count;
+
+            let address = node.address.to_string();
+            let rack = node.rack.clone().unwrap_or_default();
             center
-                .nodes
-                .insert(node.address.to_string(), node.is_connected());
+                .racks
+                .entry(rack)
+                .or_default()
+                .insert(address.clone());
+            center.nodes.insert(address, node.is_connected());
         }
         centers
     }

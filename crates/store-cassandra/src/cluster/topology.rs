@@ -1,6 +1,6 @@
 //! The data centers and Cassandra nodes as this node sees them, for administrators.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use cassmail_store::StoreResult;
@@ -21,12 +21,32 @@ pub struct DataCenter {
     pub replicas: Option<usize>,
     /// The addresses of its nodes, and whether each serves this process.
     pub nodes: BTreeMap<String, bool>,
+    /// The addresses of the nodes in each rack.
+    pub racks: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl DataCenter {
     /// Whether this process has a connection to none of its nodes.
     pub fn is_away(&self) -> bool {
         self.nodes.values().all(|is_up| !is_up)
+    }
+
+    /// The addresses of the nodes that do not serve this process.
+    pub(crate) fn away_nodes(&self) -> BTreeSet<String> {
+        self.nodes
+            .iter()
+            .filter(|(_, is_up)| !**is_up)
+            .map(|(address, _)| address.clone())
+            .collect()
+    }
+
+    /// Whether two of these nodes may be replicas of the same row.
+    ///
+    /// `NetworkTopologyStrategy` takes one replica from a rack, if there are enough racks for that.
+    pub(crate) fn may_share_rows(&self, nodes: &BTreeSet<String>, factor: usize) -> bool {
+        let has_one_replica_per_rack = self.replicas.is_some() && self.racks.len() >= factor;
+        let are_in_one_rack = self.racks.values().any(|rack| nodes.is_subset(rack));
+        nodes.len() > 1 && !(has_one_replica_per_rack && are_in_one_rack)
     }
 }
 
@@ -119,5 +139,34 @@ impl Core {
         // If this fails, too, the cause is here.
         self.session.read::<R>(verb, cql, key).await?;
         Err(error.without_data_centers(&self.absent_data_centers()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nodes(names: &str) -> BTreeSet<String> {
+        names.chars().map(String::from).collect()
+    }
+
+    #[test]
+    fn the_nodes_of_a_rack_share_no_rows_if_each_replica_has_its_own_rack() {
+        let mut center = DataCenter {
+            replicas: Some(3),
+            racks: ["ab", "cd", "ef"]
+                .map(|rack| (rack.to_owned(), nodes(rack)))
+                .into(),
+            ..DataCenter::default()
+        };
+        assert!(!center.may_share_rows(&nodes("ab"), 3));
+        assert!(center.may_share_rows(&nodes("bc"), 3));
+
+        assert!(!center.may_share_rows(&nodes("a"), 4));
+        assert!(center.may_share_rows(&nodes("ab"), 4));
+
+        // `SimpleStrategy` ignores racks.
+        center.replicas = None;
+        assert!(center.may_share_rows(&nodes("ab"), 3));
     }
 }

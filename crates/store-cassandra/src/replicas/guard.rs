@@ -180,20 +180,14 @@ impl ReplicaGuard {
             return;
         }
 
-        let nodes = self
+        let topology = self
             .connection
             .topology()
             .remove(center)
-            .unwrap_or_default()
-            .nodes;
-        let rack_size = nodes.len().div_ceil(factor);
-        let away_nodes: BTreeSet<_> = nodes
-            .into_iter()
-            .filter_map(|(address, is_up)| (!is_up).then_some(address))
-            .collect();
-
+            .unwrap_or_default();
+        let away_nodes = topology.away_nodes();
         let is_any_back = !state.away_nodes.is_subset(&away_nodes);
-        if is_any_back || away_nodes.len() > rack_size {
+        if is_any_back || topology.may_share_rows(&away_nodes, factor) {
             state.view.record.outages.insert(center.clone());
         }
         state.suspects_replacement |= is_first_view || !away_nodes.is_empty();

@@ -250,6 +250,7 @@ impl Connection for Client {
                 nodes: nodes
                     .map(|node| (format!("node {node}"), is_up(node)))
                     .collect(),
+                racks: BTreeMap::new(),
             };
             (Cluster::data_center_name(center), seen)
         };

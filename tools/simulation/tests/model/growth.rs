@@ -180,3 +180,27 @@ async fn a_node_that_fails_while_another_one_is_replaced_stops_the_mail() {
         );
     }
 }
+
+#[tokio::test]
+async fn two_of_six_nodes_that_are_away_before_the_repair_stop_the_mail() {
+    let layout = Layout {
+        data_centers: 1,
+        nodes: 6,
+        replicas: 2,
+    };
+    let cluster = TestCluster::new(1, layout);
+    let server = cluster.server(0).await;
+    cluster.model.set_replicas(0, 3);
+
+    for (node, is_stopped) in [(0, false), (1, true)] {
+        cluster.model.set_node(node, NodeState::Down);
+        cluster.pass(SETTLING_TIME).await;
+
+        let finding = server.store.topology().incomplete[0].to_string();
+        assert_eq!(
+            finding.contains("mail there stops"),
+            is_stopped,
+            "{finding}"
+        );
+    }
+}
