@@ -272,10 +272,9 @@ pub(crate) async fn find_versions(
 
     let versions = read_versions(session, options, Consistency::All).await;
     match (versions, replicas.incomplete().pop()) {
-        (Err(error @ OpenError::Other { .. }), Some(center)) if replicas.record_at.is_some() => {
-            tracing::debug!(?error, "version of the schema not read");
+        (Err(OpenError::Other { source, .. }), Some(center)) if replicas.record_at.is_some() => {
             let reason = format!(
-                "{center}. First start or replace the missing Cassandra nodes. {}",
+                "{source}. {center}. First start or replace any missing Cassandra node. {}",
                 center.remedy
             );
             Err(OpenError::other("read all replicas")(reason))
