@@ -118,7 +118,10 @@ pub(crate) async fn confirm(target: &Target, evidence: RepairEvidence) -> Outcom
         .iter()
         .map(|(center, count)| format!("{count} in {center}"))
         .collect();
-    print::data(format!("the replicas are complete: {}", centers.join(", ")));
+    print::data(format!(
+        "the replicas are recorded as complete: {}",
+        centers.join(", ")
+    ));
     Ok(())
 }
 
