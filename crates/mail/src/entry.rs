@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use crate::{Address, MessageId, Uidl};
+use crate::{AccountId, Address, MessageId, Uidl};
 
 /// A message as a maildrop lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub struct MaildropEntry {
     /// UTF-8 in headers. None if no client needs one: the message was not sent as internationalized
     /// mail, or its headers are ASCII anyway.
     pub surrogate_size: Option<SurrogateSize>,
-    /// The unique ID from another server, if the message was imported.
+    /// The unique ID, if it is not the message ID; see [`MaildropEntry::is_imported`].
     pub imported_uidl: Option<Box<Uidl>>,
 }
 
@@ -43,6 +43,22 @@ impl MaildropEntry {
             Some(uidl) => (**uidl).clone(),
             None => Uidl::of(self.id),
         }
+    }
+
+    /// Whether an import or a restore has stored this message of an account.
+    ///
+    /// Delivered mail has a unique ID of its own, too, if it has several recipients. That is its
+    /// [`MessageId::separate_copy_id`], under which a copy of the store may also have stored it.
+    pub fn is_imported(&self, account: AccountId) -> bool {
+        let Some(uidl) = &self.imported_uidl else {
+            return false;
+        };
+        let is_delivered = uidl.as_str().parse().is_ok_and(|listed: MessageId| {
+            listed == self.id
+                || listed == self.id.separate_copy_id(account)
+                || listed.separate_copy_id(account) == self.id
+        });
+        !is_delivered
     }
 
     /// Writes the unique ID to list without allocating it: polls list thousands of them.
@@ -104,6 +120,29 @@ mod tests {
             let mut written = Vec::new();
             entry.write_uidl(&mut written);
             assert_eq!(written, entry.uidl().as_str().as_bytes());
+        }
+    }
+
+    #[test]
+    fn copies_for_several_recipients_are_not_imported_but_restored_ones_are() {
+        let account = AccountId::from_key([1; 16]);
+        let shared = MessageId::of_origin(crate::UnixTime::from_secs(7), &[b"mail"]);
+        let separate = shared.separate_copy_id(account);
+        let restored = MessageId::imported(shared.minted_at(), account, &Uidl::of(separate));
+
+        for (id, listed, is_imported) in [
+            (shared, separate, false),
+            (separate, separate, false),
+            (separate, shared, false),
+            (restored, separate, true),
+        ] {
+            let entry = MaildropEntry {
+                id,
+                size: 1,
+                surrogate_size: None,
+                imported_uidl: Some(Box::new(Uidl::of(listed))),
+            };
+            assert_eq!(entry.is_imported(account), is_imported, "{entry:?}");
         }
     }
 }

@@ -238,7 +238,7 @@ impl Pop3Handler {
             service.quotas.observe(account, limits, read);
         }
         self.listed_sizes = service.quotas.listed(account, limits, basis, &entries);
-        self.listed_imports = ListedImports::of(&entries);
+        self.listed_imports = ListedImports::of(account, &entries);
         // Only now: after a failed listing the same session must be able to try again.
         self.session_guard = session_guard;
         if let Some(login_delay) = login_delay {

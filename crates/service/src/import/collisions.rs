@@ -31,7 +31,9 @@ pub(super) async fn resolve(
     let mut listed: HashMap<ImportDigest, &MaildropEntry> = HashMap::new();
     let (mut hidden, mut shared) = (Vec::new(), BTreeSet::new());
     for entry in &entries {
-        let Some(id) = digest(entry) else { continue };
+        let Some(id) = digest(account, entry) else {
+            continue;
+        };
         let first = *listed.entry(id).or_insert(entry);
         if first.id != entry.id
             && let (Some(one), Some(other)) = (header(first).await?, header(entry).await?)

@@ -12,7 +12,7 @@ use super::ImportState;
 /// The messages of a mailbox and the records of its imports, by the digests of their unique IDs.
 pub(super) struct Inventory<'a> {
     store: &'a dyn Store,
-    account: AccountId,
+    pub(super) account: AccountId,
     listed: HashMap<ImportDigest, &'a MaildropEntry>,
     imported: ImportedMessages,
     /// In the order of their messages.
@@ -67,7 +67,7 @@ impl<'a> Inventory<'a> {
         let imported = self.imported.iter();
         let listed = imported.filter_map(|&message| Some((message, self.entry(message)?)));
         listed
-            .filter(|(_, entry)| entry.imported_uidl.is_some())
+            .filter(|(_, entry)| entry.is_imported(self.account))
             .collect()
     }
 

@@ -194,7 +194,7 @@ impl Matcher<'_> {
     fn may_correct(&self, entry: &MaildropEntry, id: ImportDigest, message: &OldMessage) -> bool {
         let mut origins = self.here.origins_of(id).iter();
         self.is_closed
-            && entry.imported_uidl.is_some()
+            && entry.is_imported(self.here.account)
             && !self.here.knows(ImportDigest::of(&message.unique_id))
             && origins.all(|origin| origin.source == self.source)
     }

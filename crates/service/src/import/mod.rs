@@ -266,7 +266,11 @@ impl Importer {
         let store = &*self.administration.store;
         let mut imported = imported_messages(store, account).await?;
         let mut found = removed_imports(store, account).await?;
-        found.extend(entries.iter().filter_map(removals::digest));
+        found.extend(
+            entries
+                .iter()
+                .filter_map(|entry| removals::digest(account, entry)),
+        );
         found.retain(|digest| !imported.contains(digest));
         if found.is_empty() {
             return Ok((imported, 0));

@@ -23,8 +23,8 @@ const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 pub(crate) struct ListedImports(Vec<(MessageId, ImportDigest)>);
 
 impl ListedImports {
-    pub(crate) fn of(entries: &[MaildropEntry]) -> Self {
-        let imported = |entry: &MaildropEntry| Some((entry.id, digest(entry)?));
+    pub(crate) fn of(account: AccountId, entries: &[MaildropEntry]) -> Self {
+        let imported = |entry: &MaildropEntry| Some((entry.id, digest(account, entry)?));
         Self(entries.iter().filter_map(imported).collect())
     }
 
@@ -58,13 +58,17 @@ pub(crate) async fn list_mailbox(
     view: MailboxView,
 ) -> StoreResult<Vec<MaildropEntry>> {
     let mut entries = store.list_from(account, view).await?;
-    let listed: ImportedMessages = entries.iter().filter_map(digest).collect();
+    let listed: ImportedMessages = entries
+        .iter()
+        .filter_map(|entry| digest(account, entry))
+        .collect();
     if listed.is_empty() {
         return Ok(entries);
     }
     let removed = removed_imports_among(store, account, &listed).await?;
-    let was_removed =
-        |entry: &mut MaildropEntry| digest(entry).is_some_and(|one| removed.contains(&one));
+    let was_removed = |entry: &mut MaildropEntry| {
+        digest(account, entry).is_some_and(|digest| removed.contains(&digest))
+    };
     let returned = entries.extract_if(.., was_removed);
     let returned: Vec<_> = returned.map(|entry| entry.id).collect();
     if !returned.is_empty() {
@@ -90,6 +94,9 @@ fn hide_second_copies(entries: &mut Vec<MaildropEntry>) {
 }
 
 /// The digest of a message that was imported.
-pub(super) fn digest(entry: &MaildropEntry) -> Option<ImportDigest> {
-    entry.imported_uidl.as_deref().map(ImportDigest::of)
+pub(super) fn digest(account: AccountId, entry: &MaildropEntry) -> Option<ImportDigest> {
+    let unique_id = entry.imported_uidl.as_deref()?;
+    entry
+        .is_imported(account)
+        .then(|| ImportDigest::of(unique_id))
 }

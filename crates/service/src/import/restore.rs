@@ -107,7 +107,13 @@ impl Importer {
         // one.
         let (mut imported, _) = self.record_imported(address, &[]).await?;
         let (_, entries) = self.administration.contents(address).await?;
-        imported.extend(entries.iter().chain(saved).filter_map(digest));
+        let (account, ..) = self.administration.account(address).await?;
+        imported.extend(
+            entries
+                .iter()
+                .chain(saved)
+                .filter_map(|entry| digest(account, entry)),
+        );
         let listed: HashSet<_> = entries.iter().map(MaildropEntry::uidl).collect();
         let (mut outcomes, mut missing, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
         for (place, entry) in saved.iter().enumerate() {

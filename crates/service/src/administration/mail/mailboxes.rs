@@ -232,7 +232,7 @@ impl Administration {
         }
         let listed_sizes = self.quotas.listed(account, limits, basis, &entries);
         if removal == Removal::Permanent {
-            let imports = ListedImports::of(&entries);
+            let imports = ListedImports::of(account, &entries);
             imports.note_removal(&*self.store, account, &ids).await?;
         }
         let removed = self

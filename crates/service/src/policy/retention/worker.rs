@@ -379,7 +379,7 @@ impl RetentionWorker {
             due = due.ids.len(), removes
         );
         if removes {
-            let imports = ListedImports::of(&entries);
+            let imports = ListedImports::of(id, &entries);
             imports.note_removal(&*self.store, id, &due.ids).await?;
             self.remove(id, &due, listed_sizes.as_mut(), total).await?;
         }
