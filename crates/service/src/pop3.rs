@@ -18,7 +18,9 @@ use cassmail_pop3::{
     RemoveRefusal, Session,
 };
 use cassmail_store::directory::LoginService;
-use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreError, StoreResult, Timeout};
+use cassmail_store::{
+    BodyReader, ErrorKind, ListingPin, MailboxView, Store, StoreError, StoreResult, Timeout,
+};
 use cassmail_telemetry::Outcome;
 use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
@@ -98,6 +100,7 @@ impl Pop3Service {
             open_login: None,
             password: None,
             session_guard: None,
+            listing_pin: None,
             body: None,
             listed_sizes: None,
             listed_imports: ListedImports::default(),
@@ -118,6 +121,7 @@ pub struct Pop3Handler {
     password: Option<Secret>,
     /// Held while the maildrop is open.
     session_guard: Option<SessionGuard>,
+    listing_pin: Option<ListingPin>,
     body: Option<SentMessage>,
     /// The sizes of the messages at login, if the account has a quota.
     listed_sizes: Option<ListedSizes>,
@@ -222,6 +226,7 @@ impl Pop3Handler {
         let expire = self.expire().await?;
         let limits = self.limits().await;
         let basis = service.quotas.before_listing(account);
+        self.listing_pin = service.store.pin_listing(account);
         let listed = list_mailbox(
             &*service.store,
             Some(&service.trash),

@@ -25,7 +25,7 @@ use crate::mail::bucket_rotation::BucketRotation;
 use crate::mail::buckets::CurrentBuckets;
 use crate::mail::deferral::Deferral;
 use crate::mail::first_use::FirstUse;
-use crate::mail::listing::LocationCache;
+use crate::mail::location_cache::LocationCache;
 use crate::mail::message_lock::MessageLocks;
 use crate::mail::spool_mark::OpenRecords;
 use crate::mail::spool_sweep::SweptNodes;
@@ -80,7 +80,7 @@ pub(crate) struct Core {
     minted_by: Option<Arc<IdMinter>>,
     pub(crate) message_locks: MessageLocks,
     pub(crate) current_buckets: CurrentBuckets,
-    pub(crate) locations: LocationCache,
+    pub(crate) locations: Arc<LocationCache>,
     pub(crate) retirement: BucketRetirement,
     pub(crate) pins: BodyPins,
     pub(crate) membership: Membership,

@@ -26,7 +26,7 @@ pub struct Options {
     pub commit_log: CommitLog,
     /// At most this many requests run at once; more wait.
     pub in_flight: usize,
-    /// Maximum number of listed messages whose locations are cached.
+    /// Maximum number of listed messages whose locations are cached without an open session.
     pub location_cache_capacity: usize,
     /// How long a writer trusts what it has read of an account and its directory: see
     /// [`Store::address_ttl`](cassmail_store::Store::address_ttl). All nodes need the same value,

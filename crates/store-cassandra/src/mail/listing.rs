@@ -1,11 +1,10 @@
-//! Lists mailboxes, and remembers where listed messages are.
+//! Lists mailboxes, and finds single messages.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl};
 use cassmail_store::StoreResult;
-use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
@@ -287,151 +286,12 @@ impl From<ListedMessage> for MaildropEntry {
     }
 }
 
-/// The locations of the messages of the last listings. A missing one is looked up, so any may be
-/// forgotten at any time.
-pub(crate) struct LocationCache {
-    cached: Mutex<CachedMailboxes>,
-    capacity: usize,
-}
-
-#[derive(Default)]
-struct CachedMailboxes {
-    mailboxes: HashMap<AccountId, CachedLocations>,
-    /// By their turns, the oldest first.
-    order: BTreeMap<u64, AccountId>,
-    next_turn: u64,
-    count: usize,
-}
-
-struct CachedLocations {
-    locations: Arc<[MessageLocation]>,
-    turn: u64,
-}
-
-impl LocationCache {
-    pub(crate) fn new(capacity: usize) -> Self {
-        Self {
-            cached: Mutex::default(),
-            capacity,
-        }
-    }
-
-    /// Where a message is: two locations if it is in two buckets.
-    pub(crate) fn of(&self, account: AccountId, id: MessageId) -> Vec<MessageLocation> {
-        let Some(locations) = self.all_of(account) else {
-            return Vec::new();
-        };
-        let start = locations.partition_point(|location| location.id < id);
-        let same = locations[start..]
-            .iter()
-            .take_while(|location| location.id == id);
-        same.copied().collect()
-    }
-
-    fn all_of(&self, account: AccountId) -> Option<Arc<[MessageLocation]>> {
-        self.with(|cached| {
-            let mailbox = cached.mailboxes.get(&account)?;
-            Some(Arc::clone(&mailbox.locations))
-        })
-    }
-
-    pub(crate) fn remember(&self, account: AccountId, locations: Arc<[MessageLocation]>) {
-        self.with(|cached| {
-            cached.forget(account);
-            if locations.is_empty() || locations.len() > self.capacity {
-                return;
-            }
-            while cached.count + locations.len() > self.capacity {
-                let Some((_, &oldest)) = cached.order.first_key_value() else {
-                    break;
-                };
-                cached.forget(oldest);
-            }
-            cached.remember(account, locations);
-        });
-    }
-
-    /// Forgets removed messages, which have to be sorted. Returns the buckets that have others;
-    /// none if the mailbox is not remembered.
-    pub(crate) fn drop_all(
-        &self,
-        account: AccountId,
-        gone: &[MessageLocation],
-    ) -> Option<BTreeSet<MessageId>> {
-        let locations = self.all_of(account)?;
-        let left = locations
-            .iter()
-            .filter(|location| gone.binary_search(location).is_err());
-        let left: Arc<[MessageLocation]> = left.copied().collect();
-        let buckets = left.iter().map(|location| location.bucket).collect();
-        self.remember(account, left);
-        Some(buckets)
-    }
-
-    pub(crate) fn forget(&self, account: AccountId) {
-        self.with(|cached| cached.forget(account));
-    }
-
-    fn with<T>(&self, step: impl FnOnce(&mut CachedMailboxes) -> T) -> T {
-        step(&mut self.cached.lock())
-    }
-}
-
-impl CachedMailboxes {
-    fn remember(&mut self, account: AccountId, locations: Arc<[MessageLocation]>) {
-        let turn = self.next_turn;
-        self.next_turn += 1;
-        self.count += locations.len();
-        self.order.insert(turn, account);
-        self.mailboxes
-            .insert(account, CachedLocations { locations, turn });
-    }
-
-    fn forget(&mut self, account: AccountId) {
-        if let Some(CachedLocations { locations, turn }) = self.mailboxes.remove(&account) {
-            self.count -= locations.len();
-            self.order.remove(&turn);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use cassmail_mail::{IdMinter, NodeId, UnixTime};
 
     use super::*;
     use crate::rows::Micros;
-
-    fn locations(count: u64) -> Arc<[MessageLocation]> {
-        let minter = IdMinter::new(NodeId::from_random(1));
-        let bucket = minter.mint(UnixTime::from_micros(1));
-        let location = |n| MessageLocation {
-            id: minter.mint(UnixTime::from_micros(n + 2)),
-            bucket,
-            body: Body::Inline,
-        };
-        (0..count).map(location).collect()
-    }
-
-    fn account(n: u64) -> AccountId {
-        AccountId::of(&"alice@example.org".parse().unwrap(), n)
-    }
-
-    #[test]
-    fn a_cached_location_is_found_until_its_message_is_removed() {
-        let cache = LocationCache::new(100);
-        let three = locations(3);
-        cache.remember(account(1), Arc::clone(&three));
-        assert_eq!(cache.of(account(1), three[1].id), [three[1]]);
-        let left = cache.drop_all(account(1), &three[..2]);
-        assert_eq!(left, Some([three[2].bucket].into()));
-        assert_eq!(cache.of(account(1), three[1].id), []);
-        assert_eq!(cache.of(account(1), three[2].id), [three[2]]);
-        assert_eq!(cache.of(account(2), three[2].id), []);
-        assert_eq!(cache.drop_all(account(2), &three[..]), None);
-        assert_eq!(cache.drop_all(account(1), &three[..]), Some([].into()));
-        assert_eq!(cache.drop_all(account(1), &three[..]), None);
-    }
 
     #[test]
     fn a_message_is_looked_for_in_the_bucket_of_its_time_first() {
@@ -449,19 +309,5 @@ mod tests {
         let order = likely_first(&buckets, mint(4));
         let times: Vec<_> = order.iter().map(|id| id.minted_at().as_micros()).collect();
         assert_eq!(times, [3, 2, 1, 5]);
-    }
-
-    #[test]
-    fn the_oldest_listing_is_forgotten_first() {
-        let cache = LocationCache::new(10);
-        for n in 1..=3 {
-            cache.remember(account(n), locations(4));
-        }
-        let id = locations(1)[0].id;
-        assert_eq!(cache.of(account(1), id).len(), 0);
-        assert_eq!(cache.of(account(2), id).len(), 1);
-        assert_eq!(cache.of(account(3), id).len(), 1);
-        cache.remember(account(4), locations(11));
-        assert_eq!(cache.of(account(4), id).len(), 0);
     }
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
-    BodyReader, ErrorKind, MailboxView, Maildrops, MessageWriter, Reason, StoreError, StoreFuture,
-    StoreResult, Timeout,
+    BodyReader, ErrorKind, ListingPin, MailboxView, Maildrops, MessageWriter, Reason, StoreError,
+    StoreFuture, StoreResult, Timeout,
 };
 
 use crate::Cassandra;
@@ -67,6 +67,10 @@ impl Maildrops for Cassandra {
             listed.dedup_by_key(|listed| listed.location.id);
             Ok(listed.into_iter().map(MaildropEntry::from).collect())
         })
+    }
+
+    fn pin_listing(&self, account: AccountId) -> Option<ListingPin> {
+        Some(Box::new(self.core.locations.pin(account)))
     }
 
     fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {

@@ -15,6 +15,7 @@ pub(crate) mod first_use;
 pub(crate) mod frames;
 mod inline_copies;
 pub(crate) mod listing;
+pub(crate) mod location_cache;
 pub(crate) mod maildrops;
 pub(crate) mod message_lock;
 pub(crate) mod row_time;

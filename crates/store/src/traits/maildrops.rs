@@ -11,6 +11,9 @@ use crate::{MailboxView, StoreFuture};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timeout(pub Duration);
 
+/// The guard that [`Maildrops::pin_listing`] returns.
+pub type ListingPin = Box<dyn Send + Sync>;
+
 /// The maildrops of all accounts.
 pub trait Maildrops: Send + Sync {
     /// Begins a message and returns its writer.
@@ -38,6 +41,12 @@ pub trait Maildrops: Send + Sync {
         _view: MailboxView,
     ) -> StoreFuture<'_, Vec<MaildropEntry>> {
         self.list(account)
+    }
+
+    /// Lets the store remember where the messages of an account are, from its next listing until
+    /// the pin is dropped. That changes only the cost of reading and removing them.
+    fn pin_listing(&self, _account: AccountId) -> Option<ListingPin> {
+        None
     }
 
     /// Opens the body of a listed message, as its owner gets it: with the `Delivered-To` line.
