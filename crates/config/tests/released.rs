@@ -15,6 +15,10 @@ fn assert_are_the_defaults(mut released: Loaded) {
     // An exception, which refuses less: the short queue turned honest logins away after a start.
     assert!(released.settings.login.queue <= today.settings.login.queue);
     released.settings.login.queue = today.settings.login.queue;
+    // Another one, which changes no answer: a full cache made each poll hash its password.
+    assert!(released.settings.login.remembered <= today.settings.login.remembered);
+    released.settings.login.remembered = today.settings.login.remembered;
+
     let changed = changes(&released, &today);
     assert!(released.settings == today.settings, "among: {changed:?}");
 }

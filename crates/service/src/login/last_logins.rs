@@ -20,7 +20,7 @@ const SAVE_INTERVAL: Duration = Duration::from_mins(10);
 
 /// Maximum number of accounts remembered for a day, at 17 bytes each. Beyond it, some are saved
 /// more than once a day.
-const MAX_REMEMBERED_ACCOUNTS: usize = 900_000;
+const MAX_REMEMBERED_ACCOUNTS: usize = 3_600_000;
 
 /// The last logins of accounts.
 pub struct LastLogins {
