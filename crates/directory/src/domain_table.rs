@@ -66,7 +66,7 @@ impl DomainTable {
             .then(|| self.entries.values().map(Arc::as_ref))
     }
 
-    fn is_confirmed(&self, now: Moment) -> bool {
+    pub(crate) fn is_confirmed(&self, now: Moment) -> bool {
         self.confirmed_at
             .is_some_and(|at| now.since(at) < CONFIRMATION_TTL)
     }

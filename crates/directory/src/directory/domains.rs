@@ -37,6 +37,19 @@ impl Directory {
         Ok(entry)
     }
 
+    /// Whether a domain is served, for names of which most are not. Unlike with
+    /// [`Directory::cached_domain`], a domain that another node has added may be some seconds late.
+    pub async fn is_served(&self, name: &Domain) -> StoreResult<bool> {
+        let now = self.clock.now();
+        {
+            let table = self.domain_table.lock();
+            if table.is_confirmed(now) {
+                return Ok(table.get(name, now).is_some());
+            }
+        }
+        Ok(self.cached_domain(name).await?.is_some())
+    }
+
     /// Whether any domain is served. Lists them only if the one that it has found before is gone.
     pub async fn has_domains(&self) -> StoreResult<bool> {
         let known = self.any_domain.lock().clone();

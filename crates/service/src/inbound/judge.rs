@@ -245,11 +245,7 @@ impl Inbound {
         for author in &results.authors {
             if results.client.is_some()
                 && author.is_confirmed != Ok(true)
-                && self
-                    .directory
-                    .cached_domain(&author.domain)
-                    .await?
-                    .is_some()
+                && self.directory.is_served(&author.domain).await?
             {
                 own.push(author.domain.clone());
             }
