@@ -352,7 +352,7 @@ impl Logins {
 
     /// Ends the sessions whose login another node has revoked. The server does that periodically.
     pub async fn check_open_logins(&self) {
-        self.sessions.check_all().await;
+        self.sessions.check_periodically().await;
     }
 
     async fn sleep_until(&self, moment: Moment) {

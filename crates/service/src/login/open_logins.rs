@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use cassmail_directory::Directory;
-use cassmail_mail::AccountId;
+use cassmail_mail::{AccountId, Clock, Moment};
 use cassmail_store::directory::Credentials;
 use cassmail_store::{Store, StoreResult};
 use futures_util::task::AtomicWaker;
@@ -19,6 +19,9 @@ use parking_lot::{Mutex, MutexGuard};
 
 /// Time between two checks. Each costs one read for each account with an open session.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(3);
+
+/// A periodic check leaves younger logins to the next one: most are polls, which end before that.
+const MIN_CHECKED_AGE: Duration = Duration::from_secs(1);
 
 /// Maximum number of accounts that a check reads at once.
 const MAX_CONCURRENT_READS: usize = 16;
@@ -54,6 +57,7 @@ impl LoginBasis {
 pub(crate) struct OpenLogins {
     store: Arc<dyn Store>,
     directory: Directory,
+    clock: Arc<dyn Clock>,
     logins: Mutex<BTreeMap<LoginKey, Arc<LoginState>>>,
     next_number: AtomicU64,
 }
@@ -63,6 +67,7 @@ type LoginKey = (AccountId, u64);
 
 struct LoginState {
     basis: LoginBasis,
+    opened_at: Moment,
     /// Set by a check, and cleared when the session has learned of it.
     is_revoked: AtomicBool,
     session: AtomicWaker,
@@ -76,10 +81,11 @@ pub(crate) struct OpenLogin {
 }
 
 impl OpenLogins {
-    pub(crate) fn new(store: Arc<dyn Store>, directory: Directory) -> Self {
+    pub(crate) fn new(store: Arc<dyn Store>, directory: Directory, clock: Arc<dyn Clock>) -> Self {
         Self {
             store,
             directory,
+            clock,
             logins: Mutex::default(),
             next_number: AtomicU64::new(0),
         }
@@ -89,6 +95,7 @@ impl OpenLogins {
         let key = (account, self.next_number.fetch_add(1, Ordering::Relaxed));
         let state = Arc::new(LoginState {
             basis,
+            opened_at: self.clock.now(),
             is_revoked: AtomicBool::new(false),
             session: AtomicWaker::new(),
         });
@@ -102,8 +109,24 @@ impl OpenLogins {
 
     /// Revokes all logins that are no longer valid.
     pub(crate) async fn check_all(&self) {
-        let mut accounts: Vec<_> = self.lock().keys().map(|&(account, _)| account).collect();
+        self.check_older_than(Duration::ZERO).await;
+    }
+
+    /// Revokes the logins that other nodes have made invalid; call it every [`CHECK_INTERVAL`].
+    pub(crate) async fn check_periodically(&self) {
+        self.check_older_than(MIN_CHECKED_AGE).await;
+    }
+
+    async fn check_older_than(&self, min_age: Duration) {
+        let now = self.clock.now();
+        let mut accounts: Vec<_> = self
+            .lock()
+            .iter()
+            .filter(|(_, login)| now.since(login.opened_at) >= min_age)
+            .map(|(&(account, _), _)| account)
+            .collect();
         accounts.dedup();
+
         let checks = stream::iter(accounts);
         checks
             .for_each_concurrent(MAX_CONCURRENT_READS, |account| self.check(account))

@@ -105,7 +105,11 @@ impl SharedParts {
         };
 
         let ldap = Ldap::new(&options.logins, clock.clone(), &metrics).map_err(no_randomness)?;
-        let open_logins = Arc::new(OpenLogins::new(store.clone(), directory.clone()));
+        let open_logins = Arc::new(OpenLogins::new(
+            store.clone(),
+            directory.clone(),
+            clock.clone(),
+        ));
         let last_logins = Arc::new(LastLogins::new(store.clone(), clock.clone()));
 
         Ok(Self {
