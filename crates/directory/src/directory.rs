@@ -12,10 +12,11 @@ use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart};
 use cassmail_store::directory::{AddressEntry, AliasSenders, DomainEntry, SendingLimits};
-use cassmail_store::{Records as _, Store, StoreError};
+use cassmail_store::{AccountLookup, AddressLookup, Records as _, Store, StoreError};
 use futures_util::future::try_join;
 use tokio::sync::Mutex;
 
+use self::aliases::Reached;
 use self::inbound_rules::{RuleOwners, RulesCache};
 use crate::domain_table::DomainTable;
 use crate::lookup_cache::{CacheTtl, LookupCache};
@@ -43,6 +44,16 @@ pub enum LocalPartCase {
     Insensitive,
     /// `Bob@` and `bob@` are different mailboxes.
     Sensitive,
+}
+
+/// What is read together with an address.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Prefetch {
+    /// Each address costs the same.
+    Nothing,
+    /// Its account. In a cluster that saves a request for most accounts, and costs one more for
+    /// other addresses.
+    Account,
 }
 
 /// The result of resolving an address.
@@ -226,11 +237,24 @@ impl Directory {
         &self,
         address: &Address,
     ) -> Result<Option<(Address, AddressEntry)>, StoreError> {
+        let found = self.read_entry(address, Prefetch::Nothing).await?;
+        Ok(found.map(|(address, lookup)| (address, lookup.entry)))
+    }
+
+    async fn read_entry(
+        &self,
+        address: &Address,
+        prefetch: Prefetch,
+    ) -> Result<Option<(Address, AddressLookup)>, StoreError> {
         let mut gone = None;
         for address in self.folded(address).spellings() {
-            match self.store.resolve(address.clone()).await? {
-                Some(entry) if entry.is_in_use() => return Ok(Some((address, entry))),
-                Some(entry) => gone = gone.or(Some((address, entry))),
+            let lookup = match prefetch {
+                Prefetch::Nothing => self.store.resolve(address.clone()).await?.map(Into::into),
+                Prefetch::Account => self.store.look_up_address(address.clone()).await?,
+            };
+            match lookup {
+                Some(lookup) if lookup.entry.is_in_use() => return Ok(Some((address, lookup))),
+                Some(lookup) => gone = gone.or(Some((address, lookup))),
                 None => {}
             }
         }
@@ -297,8 +321,9 @@ impl Directory {
         if domain.is_disabled {
             return Ok(Resolution::Disabled);
         }
+        let expansion = Expansion::new(self, domain, forwards);
         match self.find(address, domain).await? {
-            Some(entry) => Expansion::new(self, domain, forwards).of(entry).await,
+            Some(lookup) => expansion.of(lookup).await,
             None => Ok(Resolution::Unknown),
         }
     }
@@ -384,20 +409,36 @@ impl Directory {
     /// The account for a login name: the account at this address, or the only one to which an alias
     /// delivers. So a device keeps working when its account gets another address.
     pub async fn account(&self, address: &Address) -> Result<Option<AccountId>, StoreError> {
+        let found = self.login_account(address, Prefetch::Nothing).await?;
+        Ok(found.map(|(id, _)| id))
+    }
+
+    /// Like [`Directory::account`], with the account itself if this call has read it.
+    pub async fn login_account(
+        &self,
+        address: &Address,
+        prefetch: Prefetch,
+    ) -> Result<Option<(AccountId, Option<AccountLookup>)>, StoreError> {
         // Stores of earlier versions may have an account for each spelling.
         let key = self.folded(address);
         let now = self.clock.now();
         let generation = match self.owners.get(&key, now) {
-            Ok(answer) => return Ok(answer),
+            Ok(owner) => return Ok(owner.map(|id| (id, None))),
             Err(generation) => generation,
         };
-        let answer = match self.login_entry(address).await? {
-            Some((_, entry)) => self.only_account(entry).await?,
-            None => None,
+
+        let mut reached = match self.login_entry(address, prefetch).await? {
+            Some((_, lookup)) => self.follow_all(lookup).await?,
+            None => Reached::default(),
         };
+        let owner = match reached.accounts[..] {
+            [only] => Some(only),
+            _ => None,
+        };
+
         self.owners
-            .put(generation, &key, &answer, answer.is_some(), now);
-        Ok(answer)
+            .put(generation, &key, &owner, owner.is_some(), now);
+        Ok(owner.map(|id| (id, reached.lookups.remove(&id).map(|lookup| *lookup))))
     }
 
     /// Like [`Directory::account`], but asks the store. For when a cached answer has proved wrong.
@@ -414,11 +455,18 @@ impl Directory {
     async fn login_entry(
         &self,
         address: &Address,
-    ) -> Result<Option<(Address, AddressEntry)>, StoreError> {
-        let both = try_join(self.cached_domain(address.domain()), self.entry(address));
+        prefetch: Prefetch,
+    ) -> Result<Option<(Address, AddressLookup)>, StoreError> {
+        let both = try_join(
+            self.cached_domain(address.domain()),
+            self.read_entry(address, prefetch),
+        );
         let (domain, found) = both.await?;
         match domain.and_then(|domain| domain.alias_of.clone()) {
-            Some(original) => self.entry(&address.with_domain(original)).await,
+            Some(original) => {
+                self.read_entry(&address.with_domain(original), prefetch)
+                    .await
+            }
             None => Ok(found),
         }
     }
@@ -433,14 +481,6 @@ impl Directory {
         })
     }
 
-    /// The account to which an entry leads; none if there are several.
-    async fn only_account(&self, entry: AddressEntry) -> Result<Option<AccountId>, StoreError> {
-        Ok(match self.follow_all(entry).await?.accounts.as_slice() {
-            [only] => Some(*only),
-            _ => None,
-        })
-    }
-
     /// The entry that serves an address. The first of these that exists: its own, that of the
     /// address without the tag, that of the postmaster (for postmaster and abuse), that of the
     /// catch-all.
@@ -448,7 +488,7 @@ impl Directory {
         &self,
         address: &Address,
         domain: &DomainEntry,
-    ) -> Result<Option<AddressEntry>, StoreError> {
+    ) -> Result<Option<AddressLookup>, StoreError> {
         let own = [Some(address.clone()), self.without_tag(address)];
         if let Some(entry) = self.first_in_use(own).await? {
             return Ok(Some(entry));
@@ -459,7 +499,9 @@ impl Directory {
         ];
         let mut fallback = self.first_in_use(fallbacks).await?;
         // An alias restricts only mail that names it.
-        if let Some(AddressEntry::Alias { senders, .. }) = &mut fallback {
+        if let Some(lookup) = &mut fallback
+            && let AddressEntry::Alias { senders, .. } = &mut lookup.entry
+        {
             *senders = AliasSenders::Anyone;
         }
         Ok(fallback)
@@ -468,11 +510,13 @@ impl Directory {
     async fn first_in_use(
         &self,
         candidates: [Option<Address>; 2],
-    ) -> Result<Option<AddressEntry>, StoreError> {
+    ) -> Result<Option<AddressLookup>, StoreError> {
         for candidate in candidates.into_iter().flatten() {
-            let found = self.entry(&candidate).await?;
-            if let Some((_, entry)) = found.filter(|(_, entry)| entry.is_in_use()) {
-                return Ok(Some(entry));
+            let found = self.read_entry(&candidate, Prefetch::Account).await?;
+            if let Some((_, lookup)) = found
+                && lookup.entry.is_in_use()
+            {
+                return Ok(Some(lookup));
             }
         }
         Ok(None)

@@ -17,7 +17,8 @@ mod lookup_cache;
 mod receiver;
 
 pub use directory::{
-    Destinations, Directory, DirectoryOptions, LocalPartCase, Resolution, is_role, postmaster_of,
+    Destinations, Directory, DirectoryOptions, LocalPartCase, Prefetch, Resolution, is_role,
+    postmaster_of,
 };
 pub use domain_table::DOMAIN_CHECK_INTERVAL;
 pub use local_user::{is_local_user, local_user_id};

@@ -30,7 +30,7 @@ use crate::events::{Event, Events};
 use crate::import::{ListedImports, list_mailbox};
 use crate::login::login_delay::LoginDelay;
 use crate::login::open_logins::OpenLogin;
-use crate::login::{LoggedIn, LoginFailure, Logins};
+use crate::login::{LoggedIn, LoginFailure, Logins, NameLookup};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
@@ -97,6 +97,7 @@ impl Pop3Service {
             login_begun_at: peer.accepted_at,
             peer,
             user: None,
+            scram_lookup: None,
             open_login: None,
             password: None,
             session_guard: None,
@@ -115,6 +116,7 @@ pub struct Pop3Handler {
     /// The time of the last login attempt.
     login_begun_at: Moment,
     user: Option<LoggedIn>,
+    scram_lookup: Option<Box<NameLookup>>,
     open_login: Option<OpenLogin>,
     /// The account's own password between the login and the listing, which may need it to fetch
     /// mail from an old server.
@@ -187,8 +189,14 @@ impl Pop3Handler {
     }
 
     async fn start_scram(&mut self, user: &str) -> Result<ScramStart, LoginRefusal> {
-        let start = self.service.logins.start_scram(user).await;
-        start.map_err(|failure| self.refuse_login(user, &failure))
+        let (start, lookup) = self
+            .service
+            .logins
+            .start_scram(user)
+            .await
+            .map_err(|failure| self.refuse_login(user, &failure))?;
+        self.scram_lookup = Some(lookup);
+        Ok(start)
     }
 
     async fn log_in(&mut self, attempt: LoginAttempt) -> Result<LoginSuccess, LoginRefusal> {
@@ -199,7 +207,8 @@ impl Pop3Handler {
         };
         self.login_begun_at = self.service.clock.now();
         let logins = &self.service.logins;
-        let checked = logins.check(attempt, LoginService::Pop3, self.peer.source);
+        let lookup = self.scram_lookup.take();
+        let checked = logins.check_with(lookup, attempt, LoginService::Pop3, self.peer.source);
         let checked = checked.await;
         let (logged_in, success) = checked.map_err(|failure| self.refuse_login(&user, &failure))?;
         self.emit(Event::LoggedIn);

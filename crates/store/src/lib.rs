@@ -55,7 +55,7 @@ pub use traits::audit::{Audit, AuditOutcome, AuditRecord, AuditSpan};
 pub use traits::features::Feature;
 pub use traits::health::{Health, Store};
 pub use traits::item_sets::{ItemSets, Items, ReadScope, apply_item_changes, item_changes};
-pub use traits::lookup::{AccountLookup, MailboxView};
+pub use traits::lookup::{AccountLookup, AddressLookup, MailboxView};
 pub use traits::maildrops::{BodyReader, ListingPin, Maildrops, MessageWriter, Timeout};
 pub use traits::seen::{Seen, SeenKey};
 pub use traits::small_records::{ListedKind, Record, RecordKind, RecordRows, Records};

@@ -1,10 +1,10 @@
 //! Follows aliases to the accounts and other servers behind them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::StoreResult;
 use cassmail_store::directory::AddressEntry;
+use cassmail_store::{AccountLookup, AddressLookup, StoreResult};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::{Directory, MAX_ALIAS_DEPTH};
@@ -17,6 +17,8 @@ const MAX_CONCURRENT_READS: usize = 16;
 pub(super) struct Reached {
     /// The accounts, each once, whether they are enabled or not.
     pub(super) accounts: Vec<AccountId>,
+    /// The accounts that were read together with their addresses.
+    pub(super) lookups: BTreeMap<AccountId, Box<AccountLookup>>,
     /// The addresses at other servers.
     pub(super) remote: Vec<Address>,
     /// Whether a target is in a disabled domain.
@@ -26,7 +28,7 @@ pub(super) struct Reached {
 /// What a target of an alias is.
 enum Target {
     /// An address in a domain that is served here, with its entry if it exists.
-    Local(Option<AddressEntry>),
+    Local(Option<AddressLookup>),
     InDisabledDomain,
     Remote(Address),
 }
@@ -41,16 +43,19 @@ pub(super) async fn read_concurrently<T>(
 
 impl Directory {
     /// Follows aliases to accounts. An address that was seen is not followed again, so loops end.
-    pub(super) async fn follow_all(&self, entry: AddressEntry) -> StoreResult<Reached> {
+    pub(super) async fn follow_all(&self, start: AddressLookup) -> StoreResult<Reached> {
         let mut seen = BTreeSet::new();
         let mut reached = Reached::default();
-        let mut level = vec![entry];
+        let mut level = vec![start];
         for _depth in 0..=MAX_ALIAS_DEPTH {
             let mut next = Vec::new();
-            for entry in level.drain(..) {
+            for AddressLookup { entry, account } in level.drain(..) {
                 match entry {
                     AddressEntry::Account { id, .. } if reached.accounts.contains(&id) => {}
-                    AddressEntry::Account { id, .. } => reached.accounts.push(id),
+                    AddressEntry::Account { id, .. } => {
+                        reached.accounts.push(id);
+                        reached.lookups.extend(account.map(|account| (id, account)));
+                    }
                     AddressEntry::Alias { targets, .. } => next.extend(targets),
                     AddressEntry::Removed { .. } => {}
                 }

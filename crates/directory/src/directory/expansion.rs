@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_mail::{AccountId, Address};
-use cassmail_store::directory::{AccountState, AddressEntry, Deputy, DomainEntry, Profile};
+use cassmail_mail::{AccountId, Address, Moment};
+use cassmail_store::directory::{AccountState, Deputy, DomainEntry, Profile};
 use cassmail_store::sets::SetOwner;
-use cassmail_store::{AccountLookup, NewAlias, StoreFuture, StoreResult};
+use cassmail_store::{AccountLookup, AddressLookup, NewAlias, StoreFuture, StoreResult};
 
 use super::aliases::{Reached, read_concurrently};
 use super::inbound_rules::{RuleOwners, owner_of};
@@ -27,6 +27,10 @@ pub(super) struct Expansion<'a> {
     domain: &'a DomainEntry,
     forwards: AccountForwards,
     to: Destinations,
+    /// A time before the first read.
+    begun_at: Moment,
+    /// The accounts that were read together with their addresses, and are not examined yet.
+    lookups: BTreeMap<AccountId, Box<AccountLookup>>,
     deputies: Vec<Deputy>,
     /// The accounts that forward, each with whether its mail is known to arrive. That is false
     /// while its targets are followed, so the last account of a loop keeps the mail.
@@ -58,6 +62,8 @@ impl<'a> Expansion<'a> {
                 rule_owners: RuleOwners::new(domain),
                 ..Destinations::default()
             },
+            begun_at: directory.clock.now(),
+            lookups: BTreeMap::new(),
             deputies: Vec::new(),
             forwarding: BTreeMap::new(),
             has_disabled: false,
@@ -66,20 +72,22 @@ impl<'a> Expansion<'a> {
     }
 
     /// The accounts and other servers that get the mail for an entry.
-    pub(super) async fn of(mut self, entry: AddressEntry) -> StoreResult<Resolution> {
-        self.to.senders = entry.senders();
-        let reached = self.directory.follow_all(entry).await?;
+    pub(super) async fn of(mut self, start: AddressLookup) -> StoreResult<Resolution> {
+        self.to.senders = start.entry.senders();
+        let mut reached = self.directory.follow_all(start).await?;
         self.to.remote = reached.remote;
         self.has_disabled = reached.has_disabled_domain;
         if reached.accounts.len() > 1 {
             let reads = reached
                 .accounts
                 .iter()
-                .map(|id| self.in_service(*id))
+                .map(|id| self.in_service(*id, reached.lookups.remove(id)))
                 .collect();
             let found = read_concurrently(reads).await?;
             self.prefetched = reached.accounts.iter().copied().zip(found).collect();
         }
+        self.lookups = reached.lookups;
+
         let mut owners = Vec::with_capacity(reached.accounts.len());
         for id in reached.accounts {
             if self.add_account(id, 0).await? {
@@ -110,9 +118,10 @@ impl<'a> Expansion<'a> {
         if self.has_receiver(id) {
             return Ok(true);
         }
+        let lookup = self.lookups.remove(&id);
         let found = match self.prefetched.remove(&id) {
             Some(found) => found,
-            None => self.in_service(id).await?,
+            None => self.in_service(id, lookup).await?,
         };
         let Some(FoundAccount {
             profile,
@@ -167,7 +176,8 @@ impl<'a> Expansion<'a> {
             if self.has_receiver(id) {
                 continue;
             }
-            if let Some(found) = self.in_service(id).await? {
+            let lookup = self.lookups.remove(&id);
+            if let Some(found) = self.in_service(id, lookup).await? {
                 self.to
                     .rule_owners
                     .add(id, &found.profile, found.domain_rules);
@@ -180,19 +190,27 @@ impl<'a> Expansion<'a> {
         Ok(())
     }
 
-    async fn follow(&self, targets: Vec<Address>) -> StoreResult<Reached> {
+    async fn follow(&mut self, targets: Vec<Address>) -> StoreResult<Reached> {
         let alias = NewAlias::from(targets).into_entry(0);
-        self.directory.follow_all(alias).await
+        let mut reached = self.directory.follow_all(alias.into()).await?;
+        self.lookups.append(&mut reached.lookups);
+        Ok(reached)
     }
 
     fn has_receiver(&self, id: AccountId) -> bool {
         self.to.accounts.iter().any(|known| known.account == id)
     }
 
-    /// None if the account or its domain is disabled.
-    async fn in_service(&self, id: AccountId) -> StoreResult<Option<FoundAccount>> {
-        let read_at = self.directory.clock.now();
-        let found = self.directory.store.look_up(id).await?;
+    /// None if the account or its domain is disabled. Without a `lookup`, the account is read.
+    async fn in_service(
+        &self,
+        id: AccountId,
+        lookup: Option<Box<AccountLookup>>,
+    ) -> StoreResult<Option<FoundAccount>> {
+        let found = match lookup {
+            Some(lookup) => Some(*lookup),
+            None => self.directory.store.look_up(id).await?,
+        };
         let found = found.filter(|found| found.profile.state == AccountState::Enabled);
         let Some(AccountLookup { profile, count, .. }) = found else {
             return Ok(None);
@@ -206,7 +224,7 @@ impl<'a> Expansion<'a> {
             entry.as_deref().map(settings).unwrap_or_default()
         };
         let receiver = Receiver {
-            count: count.map(|count| (count, read_at)),
+            count: count.map(|count| (count, self.begun_at)),
             ..Receiver::new(id, profile.quota.over(of_domain))
         };
         Ok((!is_disabled).then_some(FoundAccount {

@@ -11,6 +11,7 @@ mod hash_pool;
 pub(crate) mod last_logins;
 pub(crate) mod ldap;
 pub(crate) mod login_delay;
+mod name_lookup;
 pub(crate) mod oauth;
 pub(crate) mod open_logins;
 pub(crate) mod password;
@@ -25,22 +26,22 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_directory::Directory;
+use cassmail_directory::{Directory, Prefetch};
 use cassmail_mail::{AccountId, Address, Clock, Domain, LocalPart, Moment, Secret};
 use cassmail_outbound::scram_nonce;
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::directory::{
-    AccountState, Credentials, LoginService, Profile, Quota, Retention,
-};
+use cassmail_store::directory::{AccountState, LoginService, Quota, Retention};
 use cassmail_store::{MailboxCount, MailboxView, Store, StoreError};
 use cassmail_telemetry::Limit;
 use cassmail_wire::Source;
 use cassmail_wire::sasl::scram::{ScramKeys, ScramProof, ScramStart};
-use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof, saslprep};
+use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
 
 use crate::old_server::{OldMailboxes, OldServerError};
 use last_logins::LastLogins;
 use ldap::{Ldap, LdapOptions};
+use name_lookup::FoundAccount;
+pub use name_lookup::NameLookup;
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords, WaitingClient};
@@ -145,15 +146,6 @@ pub struct Logins {
 #[error("failed to check the password of {0}; set a new one if this persists")]
 struct UnreadablePassword(Address, #[source] PasswordError);
 
-/// The account that a user's name means.
-struct FoundAccount {
-    id: AccountId,
-    profile: Profile,
-    credentials: Credentials,
-    count: Option<MailboxCount>,
-    view: MailboxView,
-}
-
 /// The credentials that were correct.
 enum MatchedCredential {
     /// The account's own password, or a token.
@@ -207,20 +199,31 @@ impl Logins {
     /// The start of a SCRAM exchange for a user of this name. It does not reveal whether the user
     /// exists: an unknown name has a salt as well, which is the same each time. An alias has the
     /// salt of its account, since the keys were created with it.
-    pub async fn start_scram(&self, user: &str) -> Result<ScramStart, LoginFailure> {
-        let (address, found) = self.find_named(user).await.map_err(LoginFailure::fault)?;
-        let name = match &address {
+    ///
+    /// The lookup is for [`Self::check_with`].
+    pub async fn start_scram(
+        &self,
+        user: &str,
+    ) -> Result<(ScramStart, Box<NameLookup>), LoginFailure> {
+        // Unlike a refusal, this reply is not delayed, so it must not be faster for any name.
+        let lookup = self
+            .find_named(user, Prefetch::Nothing)
+            .await
+            .map_err(LoginFailure::fault)?;
+
+        let name = match &lookup.address {
             Some(address) => self.directory.canonical(address).to_string(),
             None => user.to_owned(),
         };
-        let credentials = found.as_ref().map(|found| &found.credentials);
+        let credentials = lookup.found.as_ref().map(|found| &found.credentials);
         let begin = self.passwords.scram_parameters(&name, credentials);
         let nonce = scram_nonce().map_err(LoginFailure::fault)?;
-        Ok(ScramStart {
+        let start = ScramStart {
             nonce,
             salt: begin.salt,
             iterations: begin.iterations,
-        })
+        };
+        Ok((start, Box::new(lookup)))
     }
 
     /// Verifies a login, unless it is throttled. A refusal is delayed, to the same time after the
@@ -232,7 +235,20 @@ impl Logins {
         service: LoginService,
         source: Source,
     ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
-        self.check_for(login, Some(service), source).await
+        self.check_with(None, login, service, source).await
+    }
+
+    /// As [`Self::check`], with the lookup of [`Self::start_scram`] if the session has one.
+    pub async fn check_with(
+        &self,
+        earlier: Option<Box<NameLookup>>,
+        login: LoginAttempt,
+        service: LoginService,
+        source: Source,
+    ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
+        // An exchange that was cancelled says nothing about the next login.
+        let earlier = earlier.filter(|_| matches!(login.proof, Proof::Scram(_)));
+        self.check_for(earlier, login, Some(service), source).await
     }
 
     /// As [`Self::check`], but only the account's own password is right: no app password, and none
@@ -244,12 +260,13 @@ impl Logins {
         source: Source,
     ) -> Result<LoggedIn, LoginFailure> {
         let login = LoginAttempt::of_password(user, password);
-        Ok(self.check_for(login, None, source).await?.0)
+        Ok(self.check_for(None, login, None, source).await?.0)
     }
 
     /// Without a service, no app password is valid.
     async fn check_for(
         &self,
+        earlier: Option<Box<NameLookup>>,
         login: LoginAttempt,
         service: Option<LoginService>,
         source: Source,
@@ -261,7 +278,20 @@ impl Logins {
             Some(Ok(owner)) => owner,
             Some(Err(_)) | None => &login.user,
         };
-        let (address, found) = self.find_named(user).await.map_err(LoginFailure::fault)?;
+
+        let NameLookup {
+            address,
+            found,
+            read_at,
+            ..
+        } = match earlier {
+            Some(lookup) if self.is_reusable(&lookup, user) => *lookup,
+            _ => self
+                .find_named(user, Prefetch::Account)
+                .await
+                .map_err(LoginFailure::fault)?,
+        };
+
         let name = match (&found, &address) {
             (Some(found), _) => ThrottledName::Account(found.id),
             (None, Some(address)) => self.throttle.unknown_name(&address.to_string()),
@@ -276,6 +306,7 @@ impl Logins {
                 return Err(LoginFailure::TooMany(limit));
             }
         };
+
         let former = found
             .as_ref()
             .and_then(|found| self.former(found, &login.proof));
@@ -295,10 +326,11 @@ impl Logins {
                 }
             },
         };
-        let verdict = self.unless_revoked(verdict, begun_at).await;
+        let verdict = self.unless_revoked(verdict, read_at).await;
         if let Ok((user, _)) = &verdict {
             self.login_days.note(user.id);
         }
+
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
             Err(failure) if self.is_guess(name, failure) => {
@@ -329,14 +361,14 @@ impl Logins {
     async fn unless_revoked(
         &self,
         verdict: Result<(LoggedIn, LoginSuccess), LoginFailure>,
-        begun_at: Moment,
+        read_at: Moment,
     ) -> Result<(LoggedIn, LoginSuccess), LoginFailure> {
         let (user, success) = verdict?;
         let is_disabled = self.directory.is_disabled(user.address.domain()).await;
         if is_disabled.map_err(LoginFailure::fault)? {
             return Err(LoginFailure::Wrong("domain is disabled"));
         }
-        if self.clock.now().since(begun_at) >= MAX_CREDENTIALS_AGE {
+        if self.clock.now().since(read_at) >= MAX_CREDENTIALS_AGE {
             let is_valid = self.sessions.is_valid(user.id, user.basis).await;
             if !is_valid.map_err(LoginFailure::fault)? {
                 return Err(LoginFailure::Wrong("revoked during the login"));
@@ -558,54 +590,6 @@ impl Logins {
             credentials: found.credentials.clone(),
             password,
         }
-    }
-
-    /// The account of a user's name: of the name as it is, and if that does not exist, of the name
-    /// as SASLprep makes it (RFC 6856 2.2). So a name from another keyboard finds its account, and
-    /// no account is hidden behind another.
-    async fn find_named(
-        &self,
-        user: &str,
-    ) -> Result<(Option<Address>, Option<FoundAccount>), StoreError> {
-        let address = self.address_of(user);
-        let found = self.find(address.as_ref()).await?;
-        let prepared = saslprep(user);
-        if found.is_some() || prepared == user {
-            return Ok((address, found));
-        }
-        let address = self.address_of(&prepared);
-        let found = self.find(address.as_ref()).await?;
-        Ok((address, found))
-    }
-
-    /// The account at an address. The credentials are read each time, so that a changed password
-    /// counts at once. Without an account, as much is read.
-    async fn find(&self, address: Option<&Address>) -> Result<Option<FoundAccount>, StoreError> {
-        let Some(address) = address else {
-            return Ok(None);
-        };
-        let Some(id) = self.directory.account(address).await? else {
-            return self.look_up(AccountId::of(address, 0)).await.map(|_| None);
-        };
-        if let Some(found) = self.look_up(id).await? {
-            return Ok(Some(found));
-        }
-        // Another node may have removed it and created another one.
-        match self.directory.account_uncached(address).await? {
-            Some(id) => self.look_up(id).await,
-            None => Ok(None),
-        }
-    }
-
-    async fn look_up(&self, id: AccountId) -> Result<Option<FoundAccount>, StoreError> {
-        let found = self.store.look_up(id).await?;
-        Ok(found.map(|found| FoundAccount {
-            id,
-            profile: found.profile,
-            credentials: found.credentials,
-            count: found.count,
-            view: found.view,
-        }))
     }
 
     fn address_of(&self, user: &str) -> Option<Address> {

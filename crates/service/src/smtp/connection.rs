@@ -27,7 +27,7 @@ use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::events::Event;
 use crate::login::open_logins::OpenLogin;
-use crate::login::{LoggedIn, LoginFailure};
+use crate::login::{LoggedIn, LoginFailure, NameLookup};
 use crate::policy::rate_limits::MailSource;
 use crate::policy::session_count::SessionGuard;
 use crate::smtp::message::IncomingMessage;
@@ -41,6 +41,7 @@ impl SmtpService {
             without_login: WithoutLogin::default(),
             account: None,
             session_guard: None,
+            scram_lookup: None,
             open_login: None,
             sending_limits: SendingLimits::default(),
             rate_usage: RateUsage::default(),
@@ -70,6 +71,7 @@ pub struct SmtpHandler {
     pub(super) account: Option<AccountId>,
     /// Held while a user is logged in.
     session_guard: Option<SessionGuard>,
+    scram_lookup: Option<Box<NameLookup>>,
     open_login: Option<OpenLogin>,
     /// The limits of the account, as they were at MAIL.
     sending_limits: SendingLimits,
@@ -160,8 +162,14 @@ impl SmtpHandler {
     }
 
     async fn start_scram(&mut self, user: &str) -> Result<ScramStart, LoginRefusal> {
-        let start = self.service.logins.start_scram(user).await;
-        start.map_err(|failure| self.refuse_login(user, &failure))
+        let (start, lookup) = self
+            .service
+            .logins
+            .start_scram(user)
+            .await
+            .map_err(|failure| self.refuse_login(user, &failure))?;
+        self.scram_lookup = Some(lookup);
+        Ok(start)
     }
 
     async fn log_in(
@@ -170,7 +178,9 @@ impl SmtpHandler {
     ) -> Result<(Login, LoginSuccess), LoginRefusal> {
         let user = attempt.user.clone();
         let logins = &self.service.logins;
-        let checked = logins.check(attempt, LoginService::Submission, self.peer.source);
+        let lookup = self.scram_lookup.take();
+        let checked =
+            logins.check_with(lookup, attempt, LoginService::Submission, self.peer.source);
         let checked = checked.await;
         let (logged_in, success) = checked.map_err(|failure| self.refuse_login(&user, &failure))?;
         self.emit(Event::LoggedIn);

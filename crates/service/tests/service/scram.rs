@@ -24,7 +24,7 @@ fn source() -> Source {
 
 /// The challenge for a name, without the nonce.
 async fn challenge(node: &TestNode, user: &str) -> (Vec<u8>, u32) {
-    let start = node.logins.start_scram(user).await.unwrap();
+    let (start, _) = node.logins.start_scram(user).await.unwrap();
     (start.salt, start.iterations)
 }
 
@@ -39,7 +39,7 @@ async fn try_scram(
     let SaslStep::Start(starting) = exchange.respond(format!("n,,{first}").as_bytes()) else {
         panic!("the first message is one");
     };
-    let start = node.logins.start_scram(starting.user()).await.unwrap();
+    let (start, _) = node.logins.start_scram(starting.user()).await.unwrap();
     let (exchange, server_first) = starting.start(&start);
     let server_first = String::from_utf8(server_first).unwrap();
     let last = client_final(&first, &server_first, password, &start);
@@ -152,7 +152,7 @@ async fn a_device_with_an_old_password_does_not_block_the_account() {
 #[tokio::test]
 async fn nonces_differ() {
     let node = TestNode::build().await;
-    let nonce = async || node.logins.start_scram("bob").await.unwrap().nonce;
+    let nonce = async || node.logins.start_scram("bob").await.unwrap().0.nonce;
     assert_ne!(nonce().await, nonce().await);
 }
 
@@ -292,7 +292,7 @@ async fn pop3_and_smtp_sessions_log_in_by_scram() {
             .await;
         let challenge = answer.trim_end().strip_prefix(prefix).unwrap();
         let server_first = crate::scram_client::decoded(challenge);
-        let start = node.logins.start_scram("bob").await.unwrap();
+        let (start, _) = node.logins.start_scram("bob").await.unwrap();
         let last = client_final(first, &server_first, PASSWORD, &start);
         let answer = dialogue
             .say(&format!("{}\r\n", crate::scram_client::base64(&last)))

@@ -10,7 +10,7 @@ use crate::directory::quota::Quota;
 use crate::directory::record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, Credentials, Profile,
 };
-use crate::traits::lookup::{AccountLookup, MailboxView};
+use crate::traits::lookup::{AccountLookup, AddressLookup, MailboxView};
 
 /// An account to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,6 +110,14 @@ pub trait Accounts: Send + Sync {
     ///
     /// *Promise*: every change that was acknowledged before the call is seen.
     fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>>;
+
+    /// The record of an address, for a caller who needs its account next.
+    ///
+    /// *Promise*: the record is that of [`Accounts::resolve`], and an account that it returns is
+    /// that of [`Accounts::look_up`]. *Cancel*: harmless.
+    fn look_up_address(&self, address: Address) -> StoreFuture<'_, Option<AddressLookup>> {
+        Box::pin(async move { Ok(self.resolve(address).await?.map(AddressLookup::from)) })
+    }
 
     /// Lists the addresses of a domain that match the filter, in the order of their local parts,
     /// after `after`, at most `limit`; fewer only at the end. To find aliases, all addresses of the

@@ -4,7 +4,25 @@ use std::any::Any;
 use std::sync::Arc;
 
 use crate::MailboxCount;
-use crate::directory::{Credentials, Profile};
+use crate::directory::{AddressEntry, Credentials, Profile};
+
+/// The answer to [`Accounts::look_up_address`](crate::Accounts::look_up_address).
+#[derive(Debug, Clone)]
+pub struct AddressLookup {
+    /// The record of the address.
+    pub entry: AddressEntry,
+    /// The account that the record names, if the store has read it anyway.
+    pub account: Option<Box<AccountLookup>>,
+}
+
+impl From<AddressEntry> for AddressLookup {
+    fn from(entry: AddressEntry) -> Self {
+        Self {
+            entry,
+            account: None,
+        }
+    }
+}
 
 /// The answer to [`Accounts::look_up`](crate::Accounts::look_up).
 #[derive(Debug, Clone)]
