@@ -19,7 +19,7 @@ use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
 use crate::work::settings::{Subject, observe};
-use crate::work::{MOVING_MAILBOX, queue, records, scrub, trash};
+use crate::work::{MOVING_MAILBOX, contest, queue, records, scrub, trash};
 use crate::world::{World, command_failed};
 
 /// The silence after which another data center finishes the spool records of a dead node.
@@ -61,6 +61,9 @@ pub(crate) fn check_recovery(world: &mut World, plan: &Plan) -> Verdict {
     world.run.checker().mailboxes.phase = Phase::Calm;
     check_health(world)?;
     check_queues(world, plan)?;
+    if plan.has_contests() {
+        check_contests(world)?;
+    }
 
     start_sending_everywhere(world)?;
     if world.needs_scrub_to_heal {
@@ -132,6 +135,15 @@ fn check_health(world: &World) -> Verdict {
             "without faults, each node becomes healthy",
             || format!("{process} is {health:?}; beating: {is_beating}, fenced: {is_fenced}"),
         )?;
+    }
+    Ok(())
+}
+
+fn check_contests(world: &mut World) -> Verdict {
+    for server in one_server_of_each_data_center(world).values() {
+        world
+            .call(server, async |server| contest::check(&server).await)?
+            .map_err(|error| command_failed(&error))??;
     }
     Ok(())
 }

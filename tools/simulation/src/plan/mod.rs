@@ -14,7 +14,7 @@ use cassmail_outbound::OutboundMode;
 use crate::cassandra::Layout;
 use crate::process::machine_name;
 use crate::random::Random;
-use crate::work::{Job, JobKind, settings};
+use crate::work::{Job, JobKind, contest, settings};
 pub(crate) use faults::{FaultKind, PlannedFault, RequestScope, Trigger};
 pub(crate) use growth::Growth;
 
@@ -131,6 +131,7 @@ impl Plan {
                 2 if layout.replicas > 1 => plan.add_failed_node(random),
                 _ => {}
             }
+            plan.add_contests(&mut random.fork());
         }
         plan
     }
@@ -158,6 +159,40 @@ impl Plan {
                 kind: FaultKind::Cut { lasting },
             });
         }
+    }
+
+    /// Adds contests for addresses to a quarter of the runs. The commands of a round begin within
+    /// some round trips, and half of the rounds just before a fault.
+    fn add_contests(&mut self, random: &mut Random) {
+        const ROUNDS: usize = 5;
+        if !random.percent(25) {
+            return;
+        }
+
+        for group in 0..contest::GROUPS {
+            for number in 0..ROUNDS {
+                let spread = Duration::from_millis(random.pick(&[5, 50, 500]));
+                let start = if self.faults.is_empty() || random.percent(50) {
+                    random.up_to(self.duration)
+                } else {
+                    self.faults[random.below(self.faults.len())]
+                        .at
+                        .min(self.duration)
+                };
+
+                for _ in 0..random.between(2, 3) {
+                    let at = start.saturating_sub(random.up_to(spread));
+                    self.jobs
+                        .push(self.job(at, JobKind::Compete { group, number }, random));
+                }
+            }
+        }
+    }
+
+    pub(crate) fn has_contests(&self) -> bool {
+        self.jobs
+            .iter()
+            .any(|job| matches!(job.kind, JobKind::Compete { .. }))
     }
 
     pub(crate) fn has_settings(&self) -> bool {

@@ -3,6 +3,7 @@
 
 pub(crate) mod accounts;
 pub(crate) mod cold;
+pub(crate) mod contest;
 mod dialogue;
 mod mail;
 pub(crate) mod poll;
@@ -55,6 +56,11 @@ pub(crate) enum JobKind {
     QueueCommand,
     PauseProvider,
     ChangeAccount,
+    /// An administrator wants the address with this number in a group, as others do.
+    Compete {
+        group: usize,
+        number: usize,
+    },
     ChangeSetting((settings::Subject, settings::Setting)),
     Scrub,
 }
@@ -92,6 +98,9 @@ impl Job {
             JobKind::QueueCommand => queue::change_an_entry(server, random).await,
             JobKind::PauseProvider => records::pause_a_provider(server).await,
             JobKind::ChangeAccount => accounts::change_an_account(server, random).await,
+            JobKind::Compete { group, number } => {
+                contest::compete(server, group, number, random).await;
+            }
             JobKind::ChangeSetting((subject, setting)) => {
                 settings::change(server, subject, setting, random).await;
             }
