@@ -86,11 +86,11 @@ statements! {
     /// name `copied` without both cells of the copy: a read repair could spread it without them.
     ReadMailbox: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, profile, \
         credentials, counted, WRITETIME(profile), WRITETIME(credentials), WRITETIME(counted), \
-        edits FROM mbox_dir WHERE uid = ?";
+        edits, address_mark FROM mbox_dir WHERE uid = ?";
     /// As above, for the static cells, which each row has.
     ReadMailboxHead: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
         profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
-        WRITETIME(counted), edits FROM mbox_dir WHERE uid = ? LIMIT ?";
+        WRITETIME(counted), edits, address_mark FROM mbox_dir WHERE uid = ? LIMIT ?";
     /// In one mutation with the original, and at its time.
     PutProfileCopy: Write = "INSERT INTO mbox_dir (uid, profile) VALUES (?, ?) USING TIMESTAMP ?";
     /// As above.
@@ -101,6 +101,9 @@ statements! {
     /// One cell, written whole.
     PutMailboxCount: Write =
         "INSERT INTO mbox_dir (uid, counted) VALUES (?, ?) USING TIMESTAMP ?";
+    /// The timestamp is the mark itself, a number that only grows.
+    PutAddressMark: Write =
+        "INSERT INTO mbox_dir (uid, address_mark) VALUES (?, ?) USING TIMESTAMP ?";
     /// False first and then true, at one timestamp: true wins over false in any order.
     PutBucket: Write =
         "INSERT INTO mbox_dir (uid, bucket, everywhere) VALUES (?, ?, ?) USING TIMESTAMP ?";
@@ -416,7 +419,7 @@ statements! {
         WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealDirectories: Heal = "SELECT token(uid), uid, bucket, everywhere, life, copied, profile, \
-        credentials, counted, edits FROM mbox_dir \
+        credentials, counted, edits, address_mark FROM mbox_dir \
         WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealRows: Heal = "SELECT token(uid, bucket), uid, bucket, id, size, nchunks, codec, blob, \

@@ -7,8 +7,8 @@ use cassmail_simulation::cost::Cost;
 /// Maximum share of one partition in all requests: only its replicas can serve it.
 const MAX_PARTITION_PERCENT: f64 = 1.0;
 
-/// Maximum requests per session without the trace: three, and a part of the background work.
-const MAX_REQUESTS: f64 = 3.25;
+/// Maximum requests per session without the trace: two, and a part of the background work.
+const MAX_REQUESTS: f64 = 2.25;
 
 fn measure(scenario: &str) -> Cost {
     let mut program = Command::new(env!("CARGO_BIN_EXE_cassmail-simulation"));
@@ -20,7 +20,7 @@ fn measure(scenario: &str) -> Cost {
 #[test]
 fn each_mail_of_each_node_is_counted_once_and_finds_its_mailbox_cold() {
     let cost = measure("2 mails 2");
-    for statement in ["ReadAddress", "PutRow"] {
+    for statement in ["ReadMailbox", "PutRow"] {
         let requests = cost.statements[statement].requests;
         assert!((requests - 1.0).abs() < 0.01, "{statement}: {cost:#?}");
     }
@@ -41,11 +41,11 @@ fn assert_cost_is_flat(sessions: &str) {
 }
 
 #[test]
-fn a_cold_mail_costs_three_requests_on_one_node_and_on_ten_and_no_partition_is_hot() {
+fn a_cold_mail_costs_two_requests_on_one_node_and_on_ten_and_no_partition_is_hot() {
     assert_cost_is_flat("mails");
 }
 
 #[test]
-fn an_empty_poll_costs_three_requests_on_one_node_and_on_ten_and_no_partition_is_hot() {
+fn an_empty_poll_costs_two_requests_on_one_node_and_on_ten_and_no_partition_is_hot() {
     assert_cost_is_flat("polls");
 }

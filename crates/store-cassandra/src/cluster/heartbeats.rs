@@ -28,8 +28,8 @@ pub(super) const BEAT: Verb = "write the heartbeat";
 
 /// The version that this program announces in its heartbeats. Each stands for what a program
 /// supports: the queue of mail for other servers (1), the options that senders ask for (2),
-/// and the schemas from 12 (3) to 21 (12).
-pub(crate) const VERSION: i32 = 12;
+/// and the schemas from 12 (3) to 22 (13).
+pub(crate) const VERSION: i32 = 13;
 
 /// From this version on, nodes search the queue for stranded messages.
 pub(crate) const QUEUE_WALK_VERSION: i32 = 3;

@@ -17,6 +17,7 @@ use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::accounts::Lifecycle;
+use crate::directory::address_mark::AddressMark;
 use crate::directory::record_cells::{EditMap, RecordCells, generation_of};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
@@ -36,7 +37,7 @@ pub(crate) type AccountCells = (
 );
 
 /// A row of a directory; `copied`; profile, credentials and count; the write times of these three;
-/// the edits.
+/// the edits; the address mark.
 type MailboxCells = (
     Option<CqlTimeuuid>,
     Option<bool>,
@@ -50,6 +51,7 @@ type MailboxCells = (
     Option<i64>,
     Option<i64>,
     EditMap,
+    Option<i8>,
 );
 
 /// An account's row, whatever its lifecycle.
@@ -67,6 +69,7 @@ pub(crate) struct MailboxHead {
     /// The copy of the account, if it counts.
     pub(super) copy: Option<AccountCells>,
     edits: EditMap,
+    pub(crate) address_mark: Option<AddressMark>,
     pub(crate) count: Option<MailboxCount>,
     pub(crate) count_at: Option<i64>,
 }
@@ -118,6 +121,7 @@ impl MailboxHead {
             credentials_at,
             count_at,
             edits,
+            address_mark,
         ) = cells;
         let copy = (profile, credentials, life, profile_at, credentials_at);
         Self {
@@ -126,6 +130,7 @@ impl MailboxHead {
             count: count.and_then(|count| MailboxCount::decode(&count)),
             count_at,
             edits,
+            address_mark: address_mark.map(AddressMark::from_number),
         }
     }
 }

@@ -22,17 +22,18 @@ use cassmail_store::directory::{
     AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, Renaming,
 };
 use cassmail_store::{
-    AccountLookup, Accounts, AddressName, AddressNames, ErrorKind, NewAccount, NewAlias,
-    StoreError, StoreFuture, StoreResult,
+    AccountLookup, Accounts, AddressLookup, AddressName, AddressNames, ErrorKind, Feature,
+    NewAccount, NewAlias, StoreError, StoreFuture, StoreResult,
 };
 use futures_util::future::try_join;
 
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
-use crate::cluster::session::CHANGE_TIMEOUT;
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::concurrency::try_run_all;
 use crate::directory::account_rows::AccountRow;
+use crate::directory::address_mark::{AddressMark, first_account};
 use crate::directory::record_cells::{EditMap, RecordCells};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
@@ -93,6 +94,15 @@ impl Lifecycle {
         }
     }
 
+    /// The statements that set this lifecycle in both tables: one mutation.
+    fn change(self, id: AccountId) -> CqlChange {
+        let values = row![id, self.number(), Micros(self.number().into())];
+        vec![
+            (Cql::PutMailboxLifecycle, values.clone()),
+            (Cql::PutAccountLifecycle, values),
+        ]
+    }
+
     pub(crate) fn from_number(number: i8) -> Option<Self> {
         let all = [Self::Born, Self::Settled, Self::Leaving, Self::Gone];
         all.into_iter()
@@ -134,7 +144,7 @@ impl Core {
 
     /// Reads an address row before a change that needs all data centers. Unlike a write, a read
     /// that fails in a cut leaves nothing behind.
-    async fn address_row_everywhere(
+    pub(super) async fn address_row_everywhere(
         &self,
         verb: Verb,
         address: &Address,
@@ -194,6 +204,9 @@ impl Core {
         address_row: &AddressRow,
         (entry, fallback): (AddressEntry, Fallback),
     ) -> StoreResult<()> {
+        self.revoke_address_mark(verb, address, address_row.entry.as_ref(), &entry)
+            .await?;
+
         let write = address_row.cells.put(entry.encode(), self.later_than(None));
         let at = write.at;
         if entry.is_in_use() {
@@ -264,20 +277,16 @@ impl Core {
         id: AccountId,
         lifecycle: Lifecycle,
     ) -> StoreResult<()> {
-        let at = Micros(i64::from(lifecycle.number()));
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         // Before the point of acceptance the state must be known everywhere, or nothing is begun.
         let fallback = match lifecycle {
             Lifecycle::Born | Lifecycle::Leaving => Fallback::Refused,
             Lifecycle::Settled | Lifecycle::Gone => Fallback::Allowed,
         };
-        let put = |cql| {
-            let change = vec![(cql, row![id, lifecycle.number(), at])];
-            self.session
-                .change_or_fall_back(fallback, verb, deadline, change)
-        };
-        try_join(put(Cql::PutMailboxLifecycle), put(Cql::PutAccountLifecycle)).await?;
-        Ok(())
+        self.session
+            .change_or_fall_back(fallback, verb, deadline, lifecycle.change(id))
+            .await
+            .map(drop)
     }
 
     async fn create(self: &Arc<Self>, verb: Verb, new: NewAccount) -> StoreResult<AccountId> {
@@ -309,6 +318,7 @@ impl Core {
         (id, generation): (AccountId, u64),
         account: (&Profile, &Credentials),
     ) -> StoreResult<AccountId> {
+        let may_mark = self.all_nodes_know(Feature::LargeClusters);
         let before = self.account_row(verb, id).await?;
         self.put_lifecycle(verb, id, Lifecycle::Born).await?;
         let put = self.put_account(verb, id, &before, Some(account));
@@ -316,7 +326,13 @@ impl Core {
         let entry = (AddressEntry::Account { id, generation }, Fallback::Refused);
         self.change_address(verb, address, address_row, entry)
             .await?;
-        let _ = self.put_lifecycle(verb, id, Lifecycle::Settled).await;
+
+        let mut settled = Lifecycle::Settled.change(id);
+        if may_mark && (id, generation) == (first_account(address), 1) {
+            settled.extend(AddressMark::Confirmed.change(address));
+        }
+        let _ = self.write_record(verb, settled).await;
+
         // Somebody may have changed the password already.
         if self.account_row(verb, id).await?.credentials.generation() == written {
             return Ok(id);
@@ -631,6 +647,14 @@ fn is_account(address_row: &AddressRow, wanted: AccountId) -> bool {
     matches!(address_row.entry, Some(AddressEntry::Account { id, .. }) if id == wanted)
 }
 
+/// The address with this key; none if the key is damaged.
+pub(crate) fn address_of(domain: &str, local: &str) -> Option<Address> {
+    Some(Address::new(
+        LocalPart::from_name(local).ok()?,
+        domain.parse().ok()?,
+    ))
+}
+
 /// FNV-1a, written here since the shard of a name must never change.
 pub(crate) fn shard_of(local: &str) -> i16 {
     let hash = local.bytes().fold(0x811c_9dc5_u32, |hash, octet| {
@@ -653,6 +677,14 @@ impl Accounts for Cassandra {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(VERB)?;
             Ok(self.core.address_row(VERB, &address).await?.entry)
+        })
+    }
+
+    fn look_up_address(&self, address: Address) -> StoreFuture<'_, Option<AddressLookup>> {
+        const VERB: Verb = "resolve the address";
+        Box::pin(async move {
+            let _guard = self.core.session.enter_limited(VERB)?;
+            self.core.look_up_address(VERB, address).await
         })
     }
 

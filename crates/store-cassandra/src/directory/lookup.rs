@@ -4,17 +4,21 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::AccountId;
-use cassmail_store::{AccountLookup, Feature, MailboxView, StoreResult};
+use cassmail_mail::{AccountId, Address};
+use cassmail_store::{AccountLookup, AddressLookup, Feature, MailboxView, StoreResult};
 use tokio::sync::Semaphore;
 
 use crate::cassandra::Core;
+use crate::directory::account_rows::MailboxHead;
+use crate::directory::accounts::Lifecycle;
+use crate::directory::address_mark::{AddressMark, first_account, first_entry};
 use crate::error::Verb;
+use crate::mail::buckets::{BucketDirectory, Slot};
 
-/// At most this many accounts are copied at once in the background; others at their next look-up.
+/// At most this many accounts are upgraded at once; others at their next look-up.
 const MAX_CONCURRENT_COPIES: usize = 16;
 
-/// A permit for each account that is being copied.
+/// A permit for each account that is being copied or marked.
 pub(crate) struct CopyPermits(Arc<Semaphore>);
 
 impl Default for CopyPermits {
@@ -23,29 +27,114 @@ impl Default for CopyPermits {
     }
 }
 
+/// The directory of a mailbox, as a look-up has read it.
+struct MailboxRead {
+    slot: Slot,
+    head: MailboxHead,
+    directory: BucketDirectory,
+}
+
 impl Core {
+    /// Implements [`Accounts::look_up_address`](cassmail_store::Accounts::look_up_address).
+    pub(super) async fn look_up_address(
+        self: &Arc<Self>,
+        verb: Verb,
+        address: Address,
+    ) -> StoreResult<Option<AddressLookup>> {
+        if !self.all_nodes_know(Feature::LargeClusters) {
+            return Ok(self
+                .address_row(verb, &address)
+                .await?
+                .entry
+                .map(Into::into));
+        }
+
+        let id = first_account(&address);
+        let mailbox = self.read_mailbox(verb, id).await?;
+        let mark = mailbox.head.address_mark;
+        let account = if mailbox.head.lifecycle == Some(Lifecycle::Settled) {
+            // A damaged account must not stop the mail of an address that it has left.
+            self.decode_lookup(verb, id, mailbox)
+                .await
+                .unwrap_or_default()
+        } else {
+            self.current_buckets.forget(id);
+            None
+        };
+        // The profile shows a rename by an older node, which has left the mark as it was.
+        let account = account
+            .filter(|account| account.profile.address == address)
+            .map(Box::new);
+
+        let entry = first_entry(&address);
+        if account.is_none() || mark != Some(AddressMark::Confirmed) {
+            let stored = self.address_row(verb, &address).await?.entry;
+            if stored.as_ref() != Some(&entry) {
+                return Ok(stored.map(Into::into));
+            }
+        }
+
+        if account.is_some() && mark.is_none() {
+            self.upgrade_in_background(move |core| async move {
+                core.confirm_address_mark("mark the address of an account", &address)
+                    .await
+            });
+        }
+        Ok(Some(AddressLookup { entry, account }))
+    }
+
     /// Implements [`Accounts::look_up`](cassmail_store::Accounts::look_up).
     pub(super) async fn look_up(
         self: &Arc<Self>,
         verb: Verb,
         id: AccountId,
     ) -> StoreResult<Option<AccountLookup>> {
+        let mailbox = self.read_mailbox(verb, id).await?;
+        self.decode_lookup(verb, id, mailbox).await
+    }
+
+    async fn read_mailbox(&self, verb: Verb, id: AccountId) -> StoreResult<MailboxRead> {
         let slot = self.current_buckets.slot(id);
-        let (mut head, directory) = self.mailbox(verb, id).await?;
+        let (head, directory) = self.mailbox(verb, id).await?;
+        Ok(MailboxRead {
+            slot,
+            head,
+            directory,
+        })
+    }
+
+    /// The account of a mailbox. Costs more requests only if it is not settled, or not copied.
+    async fn decode_lookup(
+        self: &Arc<Self>,
+        verb: Verb,
+        id: AccountId,
+        mailbox: MailboxRead,
+    ) -> StoreResult<Option<AccountLookup>> {
+        let MailboxRead {
+            slot,
+            mut head,
+            directory,
+        } = mailbox;
         // A name without an account has to cost the same as one with an account.
         if head.lifecycle.is_none() && self.all_nodes_know(Feature::AccountCopies) {
             self.current_buckets.forget(id);
             return Ok(None);
         }
-        let (is_copied, count) = (head.copy.is_some(), head.count.take());
+
+        let is_copied = head.copy.is_some();
+        let count = head.count.take();
         let account_row = self.copy_or_original(verb, id, head).await?;
         let existing = self.if_existing(verb, id, account_row).await?;
         let Some((profile, credentials)) = existing.and_then(|row| row.account) else {
             self.current_buckets.forget(id);
             return Ok(None);
         };
-        if !is_copied {
-            self.copy_in_background(id);
+
+        if !is_copied && self.all_nodes_know(Feature::AccountCopies) {
+            self.upgrade_in_background(move |core| async move {
+                core.copy_account("copy an account to its mailbox", id)
+                    .await
+            });
         }
         self.offer_bucket(&slot, &directory);
         Ok(Some(AccountLookup {
@@ -56,15 +145,20 @@ impl Core {
         }))
     }
 
-    fn copy_in_background(self: &Arc<Self>, id: AccountId) {
-        if !self.all_nodes_know(Feature::AccountCopies) || self.session.breaker.is_degraded() {
+    /// Makes the next look-ups of an account from an older version cheaper, if that is easy now.
+    fn upgrade_in_background<W>(
+        self: &Arc<Self>,
+        upgrade: impl FnOnce(Arc<Self>) -> W + Send + 'static,
+    ) where
+        W: Future<Output = StoreResult<()>> + Send + 'static,
+    {
+        if self.session.breaker.is_degraded() {
             return;
         }
         if let Ok(permit) = Arc::clone(&self.copy_permits.0).try_acquire_owned() {
             self.in_background(move |core| async move {
                 let _permit = permit;
-                core.copy_account("copy an account to its mailbox", id)
-                    .await
+                upgrade(core).await
             });
         }
     }

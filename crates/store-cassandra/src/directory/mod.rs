@@ -4,6 +4,7 @@
 
 pub(crate) mod account_rows;
 pub(crate) mod accounts;
+pub(crate) mod address_mark;
 mod adoption;
 mod audit;
 mod domain_version;

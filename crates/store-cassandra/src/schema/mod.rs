@@ -45,7 +45,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 21] = [
+pub(crate) const FILES: [SchemaFile; 22] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -129,6 +129,10 @@ pub(crate) const FILES: [SchemaFile; 21] = [
     SchemaFile {
         name: "0021_replicas.cql",
         text: include_str!("0021_replicas.cql"),
+    },
+    SchemaFile {
+        name: "0022_large_clusters.cql",
+        text: include_str!("0022_large_clusters.cql"),
     },
 ];
 

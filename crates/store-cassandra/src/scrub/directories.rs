@@ -178,6 +178,9 @@ fn directories(rows: Vec<DirectoryCells>) -> Vec<ScannedDirectory> {
                 written_at,
             }));
     }
+
+    // An address that has never had an account has only its mark there.
+    directories.retain(|directory| directory.lifecycle.is_some() || !directory.buckets.is_empty());
     directories
 }
 

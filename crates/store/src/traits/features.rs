@@ -23,6 +23,9 @@ pub enum Feature {
     Trash = 19,
     /// Passwords in LDAP. An older node would accept app passwords without asking the LDAP server.
     LdapPasswords = 20,
+    /// Accounts that are found without their address, the index of targets, and the grouped index
+    /// of the trace.
+    LargeClusters = 22,
 }
 
 impl Feature {
