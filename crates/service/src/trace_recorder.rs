@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With this many events within a [`FLUSH_INTERVAL`], the node is busy.
-const BUSY_THRESHOLD_EVENTS: usize = 10;
+const BUSY_THRESHOLD_EVENTS: usize = 3;
 
 /// With this many pending events, the next batch is written at once.
 const FLUSH_THRESHOLD_EVENTS: usize = 4096;
@@ -165,7 +165,7 @@ impl TraceRecorder {
     }
 
     /// Waits for an interval, and for further ones while the node is busy. On a cluster, a batch
-    /// costs up to 257 requests however large it is.
+    /// costs up to 16 requests for its index, however large it is.
     async fn collect(&self) {
         let mut waited = Duration::ZERO;
         loop {
@@ -331,8 +331,8 @@ mod tests {
 
     #[test]
     fn a_batch_is_due_after_the_first_quiet_second() {
-        assert_eq!(seconds_collected(&[9; 20], 10), Some(1));
-        assert_eq!(seconds_collected(&[10, 50, 9, 50], 10), Some(3));
+        assert_eq!(seconds_collected(&[2; 20], 10), Some(1));
+        assert_eq!(seconds_collected(&[3, 50, 2, 50], 10), Some(3));
     }
 
     #[test]

@@ -63,6 +63,7 @@ mod schema;
 pub mod scrub;
 mod seen;
 mod statements;
+mod trace_tables;
 mod traces;
 mod usages;
 mod write_times;

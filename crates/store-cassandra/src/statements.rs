@@ -396,6 +396,13 @@ statements! {
     /// The latest batches before one, in an hour of a part of the keys.
     ReadTraceIndex: Read = "SELECT id, oldest, newest, pairs FROM trace_index \
         WHERE hour = ? AND part = ? AND id < ? LIMIT ?";
+    /// In one batch with the other parts of its shard, after the pages that they refer to.
+    PutTraceGroup: WriteLocal = "INSERT INTO trace_group \
+        (hour, shard, part, id, oldest, newest, pairs) VALUES (?, ?, ?, ?, ?, ?, ?) \
+        USING TIMESTAMP ? AND TTL ?";
+    /// The latest batches before one, in an hour of a part of the keys.
+    ReadTraceGroup: Read = "SELECT id, oldest, newest, pairs FROM trace_group \
+        WHERE hour = ? AND shard = ? AND part = ? AND id < ? LIMIT ?";
 
     /// All usage records of a mailbox: a few rows.
     ReadUsage: Read = "SELECT writer, brought, counted, WRITETIME(counted) FROM usage \

@@ -1,10 +1,10 @@
 //! Stores and searches message traces: pages of events, and an index of the keys in each page.
 //!
 //! A batch of events is a few pages, a partition each, and then for each part of the keys that
-//! occur one row with the digests and the numbers of the pages, in the hour of the events. A busy
-//! node sends some hundred small requests a second, whatever the number of messages and however old
-//! they are; none of them delays a reply, none counts for the breaker, and all are dropped when too
-//! many requests wait.
+//! occur one row with the digests and the numbers of the pages, in the hour of the events. These
+//! rows take at most 16 requests (`trace_tables.rs`), whatever the number of messages and however
+//! old they are; none of them delays a reply, none counts for the breaker, and all are dropped when
+//! too many requests wait.
 //!
 //! Pages are written before the index, so that a row never points to nothing; a page that is not
 //! there yet, or has expired, is left out.
@@ -29,8 +29,9 @@ use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::concurrency::try_run_all;
 use crate::error::Verb;
-use crate::rows::{bigint, id_of, row};
+use crate::rows::{id_of, row};
 use crate::statements::Cql;
+use crate::trace_tables::{IndexTable, SearchedTables};
 
 const RECORD: Verb = "write the message trace";
 const FIND: Verb = "search the message trace";
@@ -67,15 +68,20 @@ struct BatchHit {
 /// The rows of an hour of the index that a search has not read yet.
 #[derive(Debug, Clone, Copy)]
 struct UnreadRows {
+    table: IndexTable,
     hour: u64,
     /// These rows, and so their events, are older than this batch.
     before: MessageId,
 }
 
 impl UnreadRows {
-    fn all_of(hour: u64) -> Self {
+    fn all_of(table: IndexTable, hour: u64) -> Self {
         let before = MessageId::bound_at(UnixTime::from_micros(u64::MAX));
-        Self { hour, before }
+        Self {
+            table,
+            hour,
+            before,
+        }
     }
 
     /// Whether their events may still become results of the search.
@@ -106,13 +112,14 @@ impl Traces for Cassandra {
     fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(FIND)?;
+            let tables = self.core.searched_trace_tables().await?;
             let mut search = Search::new(query);
             if let Some(TraceKey::Message(id)) = search.query().key {
                 // Older versions index all that happens to a message in the hour of its id.
                 let hour = hour_of(id.minted_at());
-                self.core.find_in(vec![hour], &mut search).await?;
+                self.core.find_in(tables, vec![hour], &mut search).await?;
             }
-            self.core.walk_back(&mut search).await?;
+            self.core.walk_back(tables, &mut search).await?;
             Ok(search.finish())
         })
     }
@@ -169,13 +176,23 @@ impl Core {
             move |ttl| vec![(Cql::PutTracePage, row![batch, n, packed.clone(), at, ttl])]
         });
         self.put_all(keep, changes.collect()).await?;
-        let parts = index(events, &pages).into_iter();
-        let changes = parts.map(|(part, pairs)| {
-            let pairs = encode(&pairs);
+
+        let table = self.written_trace_table();
+        let mut partitions = BTreeMap::<_, Vec<_>>::new();
+        for (part, pairs) in index(events, &pages) {
+            let mut values = table.key(hour, part);
+            values.extend(row![batch, oldest.0, newest.0, encode(&pairs), at]);
+            partitions
+                .entry(table.partition(part))
+                .or_default()
+                .push(values);
+        }
+
+        let changes = partitions.into_values().map(|rows| {
             move |ttl| {
-                let (hour, from, to) = (bigint(hour), oldest.0, newest.0);
-                let row = row![hour, part, batch, from, to, pairs.clone(), at, ttl];
-                vec![(Cql::PutTraceIndex, row)]
+                rows.iter()
+                    .map(|values| (table.put(), [values.clone(), row![ttl]].concat()))
+                    .collect()
             }
         });
         self.put_all(keep, changes.collect()).await
@@ -195,7 +212,11 @@ impl Core {
     }
 
     /// Searches the hours of the query, the last ones first, until it has enough.
-    async fn walk_back(self: &Arc<Self>, search: &mut Search) -> StoreResult<()> {
+    async fn walk_back(
+        self: &Arc<Self>,
+        tables: SearchedTables,
+        search: &mut Search,
+    ) -> StoreResult<()> {
         let query = search.query();
         let before = query.before.map(EventId::at);
         let until = before.map_or(query.until, |before| {
@@ -207,7 +228,8 @@ impl Core {
         let mut hours = 1;
         while next > first {
             let begin = next.saturating_sub(hours).max(first);
-            self.find_in((begin..next).rev().collect(), search).await?;
+            self.find_in(tables, (begin..next).rev().collect(), search)
+                .await?;
             if search.is_full_since(UnixTime::from_micros(begin * HOUR)) {
                 break;
             }
@@ -218,9 +240,23 @@ impl Core {
     }
 
     /// Searches these hours side by side, each from its newest row on.
-    async fn find_in(self: &Arc<Self>, hours: Vec<u64>, search: &mut Search) -> StoreResult<()> {
+    async fn find_in(
+        self: &Arc<Self>,
+        tables: SearchedTables,
+        hours: Vec<u64>,
+        search: &mut Search,
+    ) -> StoreResult<()> {
         let digest = search.query().key.as_ref().map(TraceKey::digest);
-        let mut unread: Vec<_> = hours.into_iter().map(UnreadRows::all_of).collect();
+        let mut unread = Vec::new();
+        for hour in hours {
+            unread.extend(
+                tables
+                    .of_hour(hour)
+                    .iter()
+                    .map(|&table| UnreadRows::all_of(table, hour)),
+            );
+        }
+
         while !unread.is_empty() {
             let reads = unread.into_iter().map(|rows| self.hits(rows, digest));
             let read = try_run_all(MAX_CONCURRENT_REQUESTS, reads.collect()).await?;
@@ -262,7 +298,11 @@ impl Core {
     /// without one, and the rows that may be left.
     async fn hits(
         self: &Arc<Self>,
-        UnreadRows { hour, before }: UnreadRows,
+        UnreadRows {
+            table,
+            hour,
+            before,
+        }: UnreadRows,
         digest: Option<u32>,
     ) -> StoreResult<(Vec<BatchHit>, Option<UnreadRows>)> {
         type IndexCells = (
@@ -272,10 +312,9 @@ impl Core {
             Option<Vec<u8>>,
         );
         let part = digest.map_or(PART_WITH_ALL_PAGES, part_of);
-        let key = row![bigint(hour), part, before, i32::from(MAX_ROWS_PER_READ)];
-        let read = self
-            .session
-            .read::<IndexCells>(FIND, Cql::ReadTraceIndex, key);
+        let mut key = table.key(hour, part);
+        key.extend(row![before, i32::from(MAX_ROWS_PER_READ)]);
+        let read = self.session.read::<IndexCells>(FIND, table.read(), key);
         let hit = |(batch, oldest, newest, pairs): IndexCells| {
             let pairs = decode(&pairs?);
             let digest = digest.unwrap_or_default();
@@ -291,7 +330,11 @@ impl Core {
         let rows = read.await?;
         let last = rows.get(usize::from(MAX_ROWS_PER_READ) - 1);
         let rest = last.and_then(|row| id_of(row.0));
-        let rest = rest.map(|before| UnreadRows { hour, before });
+        let rest = rest.map(|before| UnreadRows {
+            table,
+            hour,
+            before,
+        });
         Ok((rows.into_iter().filter_map(hit).collect(), rest))
     }
 

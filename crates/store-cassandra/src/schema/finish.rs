@@ -21,7 +21,7 @@ use std::fmt;
 use std::time::Duration;
 
 use cassmail_store::sets::ItemSet;
-use cassmail_store::{StoreError, StoreResult};
+use cassmail_store::{Feature, StoreError, StoreResult};
 use uuid::Uuid;
 
 use crate::Cassandra;
@@ -120,7 +120,11 @@ impl Cassandra {
         if !living.is_empty() {
             return Err(FinishError::LateNodes(core.describe(living)));
         }
+
         core.move_packed_cells().await?;
+        if !core.all_nodes_know(Feature::LargeClusters) {
+            core.end_ungrouped_trace().await?;
+        }
         core.raise_version(FINISHED).await?;
         Ok(core.refresh_upgrade().await?)
     }
@@ -167,9 +171,13 @@ impl Core {
     }
 
     async fn raise_version(&self, key: &str) -> StoreResult<()> {
-        let version = FILES.len();
-        let at = Micros(bigint(octets(version)));
-        let change = vec![(Cql::PutMeta, row![key, version.to_string(), at])];
+        self.raise_fact(key, octets(FILES.len())).await
+    }
+
+    /// Raises a number in the table `meta`, in all data centers.
+    pub(crate) async fn raise_fact(&self, key: &str, number: u64) -> StoreResult<()> {
+        let at = Micros(bigint(number));
+        let change = vec![(Cql::PutMeta, row![key, number.to_string(), at])];
         let session = &self.session;
         let deadline = session.deadline(CHANGE_TIMEOUT);
         let raised = session.change_or_fall_back(Fallback::Refused, FINISH, deadline, change);

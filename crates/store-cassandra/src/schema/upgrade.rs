@@ -155,8 +155,8 @@ impl Core {
         Ok(())
     }
 
-    /// One of the stored versions; 0 if it is missing.
-    async fn read_version(&self, key: &str) -> StoreResult<usize> {
+    /// One of the stored versions, or another number in the table `meta`; 0 if it is missing.
+    pub(crate) async fn read_version(&self, key: &str) -> StoreResult<usize> {
         let session = &self.session;
         let read = session.read::<(Option<String>,)>(READ_VERSIONS, Cql::ReadMeta, row![key]);
         let value = read.await?.pop().and_then(|(value,)| value);

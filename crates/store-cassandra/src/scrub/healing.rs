@@ -213,7 +213,7 @@ mod tests {
     use crate::schema::{FILES, statements};
 
     /// Tables that are not walked, each with the reason.
-    const SKIPPED_TABLES: [(&str, &str); 10] = [
+    const SKIPPED_TABLES: [(&str, &str); 11] = [
         ("blob_ref", "read with the first chunk of its body"),
         (
             "meta",
@@ -224,6 +224,7 @@ mod tests {
         ("scrub_run", "a lost position repeats work"),
         ("scrub_suspect", "a lost suspect is found again"),
         ("seen", "may be lost"),
+        ("trace_group", "may be lost"),
         ("trace_index", "may be lost"),
         ("trace_page", "may be lost"),
         ("usage", "counted again"),

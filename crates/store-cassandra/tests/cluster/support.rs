@@ -87,7 +87,7 @@ pub(crate) struct Keyspace {
 static IDLE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static KEYSPACE_COUNT: AtomicU32 = AtomicU32::new(0);
 
-pub(crate) const TABLES: [&str; 29] = [
+pub(crate) const TABLES: [&str; 30] = [
     "address",
     "address_by_domain",
     "account",
@@ -112,6 +112,7 @@ pub(crate) const TABLES: [&str; 29] = [
     "seen",
     "trace_page",
     "trace_index",
+    "trace_group",
     "outbound",
     "outbound_body",
     "outbound_due",
@@ -128,7 +129,7 @@ const DELETED_BY_THE_CLOCK: [&str; 4] = [
 ];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 21;
+pub(crate) const SCHEMA: usize = 22;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")

@@ -63,11 +63,11 @@ async fn a_search_reads_an_hour_only_as_far_back_as_it_has_to() {
         limit: 10,
     };
     let check = async |query, expected: &[EventId], reads| {
-        let before = cluster.model.requests(Cql::ReadTraceIndex);
+        let before = cluster.model.requests(Cql::ReadTraceGroup);
         let found = server.store.find_traces(query).await.expect("a search");
         let found: Vec<_> = found.iter().map(|event| event.id).collect();
         assert_eq!(found, expected);
-        assert_eq!(cluster.model.requests(Cql::ReadTraceIndex) - before, reads);
+        assert_eq!(cluster.model.requests(Cql::ReadTraceGroup) - before, reads);
     };
     for key in [None, Some(TraceKey::address(&user()))] {
         let mut query = TraceQuery { key, ..all.clone() };
@@ -79,4 +79,33 @@ async fn a_search_reads_an_hour_only_as_far_back_as_it_has_to() {
         (query.before, query.from) = (None, events[4].at());
         check(query, &events[..5], 1).await;
     }
+}
+
+#[tokio::test]
+async fn events_from_before_and_after_an_upgrade_are_found_in_their_order() {
+    let cluster = TestCluster::upgrading(1, Layout::SINGLE);
+    let server = cluster.server(0).await;
+    let earlier = record(&server, server.mint()).await;
+    assert_eq!(
+        cluster.count("trace_group", "id"),
+        0,
+        "older nodes would not find it"
+    );
+
+    server.store.finish_upgrade(&[]).await.expect("the end");
+    let later = record(&server, server.mint()).await;
+    assert_eq!(
+        cluster.count("trace_group", "id"),
+        cluster.count("trace_index", "id")
+    );
+
+    let query = TraceQuery {
+        key: Some(TraceKey::address(&user())),
+        from: earlier.at(),
+        until: later.at().after(HOUR),
+        before: None,
+        limit: 10,
+    };
+    let found = server.store.find_traces(query).await.expect("a search");
+    assert!(found.iter().map(|event| event.id).eq([later, earlier]));
 }
