@@ -61,6 +61,18 @@ statements! {
     /// After the address row; a name that stays behind is filtered.
     DropName: Write = "DELETE FROM address_by_domain USING TIMESTAMP ? \
         WHERE domain = ? AND shard = ? AND local = ?";
+    /// Before the record that names the target.
+    PutTarget: Write = "INSERT INTO address_by_target \
+        (domain, shard, target, referrer, is_account) VALUES (?, ?, ?, ?, ?) USING TIMESTAMP ?";
+    /// The referrers of a range of targets, in one shard.
+    ReadTargets: Read = "SELECT referrer, is_account FROM address_by_target \
+        WHERE domain = ? AND shard = ? AND target >= ? AND target < ?";
+    /// Whether a target of a record is in the index.
+    ReadTarget: Read = "SELECT is_account FROM address_by_target \
+        WHERE domain = ? AND shard = ? AND target = ? AND referrer = ?";
+    /// At the time that was read, so that a target stays which is added again.
+    DropTarget: Write = "DELETE FROM address_by_target USING TIMESTAMP ? \
+        WHERE domain = ? AND shard = ? AND target = ? AND referrer = ?";
     /// The whole table, which is small.
     ReadDomains: Read = "SELECT name, entry, WRITETIME(entry), edits FROM domain";
     /// As for addresses.
@@ -324,8 +336,19 @@ statements! {
     WalkDirectories: Walk = "SELECT token(uid), uid, bucket, everywhere, life, \
         WRITETIME(everywhere) FROM mbox_dir WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// The address rows, which decide what a name is.
-    WalkAddresses: Walk = "SELECT token(domain, local), domain, local, entry, WRITETIME(entry) \
-        FROM address WHERE token(domain, local) > ? AND token(domain, local) <= ? LIMIT ?";
+    WalkAddresses: Walk = "SELECT token(domain, local), domain, local, entry, WRITETIME(entry), \
+        edits FROM address WHERE token(domain, local) > ? AND token(domain, local) <= ? LIMIT ?";
+    /// The profiles with their edits, for the index of targets.
+    WalkProfileCopies: Walk = "SELECT token(uid), uid, profile, WRITETIME(profile), edits \
+        FROM mbox_dir WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
+    /// The profiles of all accounts, also of those that have no copy yet.
+    WalkProfiles: Walk =
+        "SELECT token(uid), uid, profile FROM account \
+        WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
+    /// The index of targets.
+    WalkTargets: Walk = "SELECT token(domain, shard), domain, target, referrer, is_account, \
+        WRITETIME(is_account) FROM address_by_target \
+        WHERE token(domain, shard) > ? AND token(domain, shard) <= ? LIMIT ?";
     /// The names as they are listed.
     WalkNames: Walk = "SELECT token(domain, shard), domain, shard, local, kind, WRITETIME(kind) \
         FROM address_by_domain \
@@ -492,6 +515,7 @@ impl Cql {
             self,
             Self::PutAddress
                 | Self::PutName
+                | Self::PutTarget
                 | Self::DropName
                 | Self::PutDomain
                 | Self::PutProfile
@@ -546,6 +570,7 @@ impl Cql {
             Self::PutAddress => (Self::ReadAddress, &[0, 1]),
             Self::PutName => (Self::HealName, &[0, 1, 2]),
             Self::DropName => (Self::HealName, &[1, 2, 3]),
+            Self::PutTarget => (Self::ReadTarget, &[0, 1, 2, 3]),
             Self::PutDomain => (Self::ReadDomain, &[0]),
             Self::PutProfile | Self::PutCredentials | Self::PutAccountLifecycle => {
                 (Self::ReadAccount, &[0])
@@ -811,7 +836,7 @@ mod tests {
             assert_eq!(key, bound(read.text()), "{cql:?}");
             healed += 1;
         }
-        assert_eq!(healed, 48);
+        assert_eq!(healed, 49);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use cassmail_outbound::{OutboundMode, QueueAction};
 use cassmail_service::Downtime;
 use cassmail_store::queue::{Queue, QueueEntry};
 use cassmail_store::{Health, Store as _};
-use cassmail_store_cassandra::scrub::Heal;
+use cassmail_store_cassandra::scrub::{Count, Heal};
 
 use crate::checker::{MAX_RECOVERY_TIME, Phase, QueueListing, Verdict, require};
 use crate::plan::Plan;
@@ -401,9 +401,14 @@ fn complete_scrub(world: &mut World, heal: Heal) -> Verdict {
         report = scrub(world)?;
     }
     let report = report.ok_or_else(|| command_failed(&"scrub"))?;
-    require(!report.has_trouble(), "a scrub finds no error", || {
-        format!("{:?}", report.remarkable().collect::<Vec<_>>())
-    })
+
+    // Only older versions and restores leave these.
+    let inconsistencies = report.get(Count::OutdatedCopies) + report.get(Count::TargetsMissing);
+    require(
+        !report.has_trouble() && inconsistencies == 0,
+        "a scrub finds no error",
+        || format!("{:?}", report.remarkable().collect::<Vec<_>>()),
+    )
 }
 
 fn poll_all(world: &mut World, plan: &Plan) -> Verdict {

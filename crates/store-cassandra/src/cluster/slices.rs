@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cassmail_store::StoreResult;
 use scylla::deserialize::row::DeserializeRow;
 
+use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CqlSession;
 use crate::error::Verb;
 use crate::rows::row;
@@ -76,6 +77,15 @@ pub(crate) struct SliceSize {
 }
 
 impl<R> Slice<R> {
+    /// Replaces each row by what is derived from it.
+    pub(crate) fn flat_map<I: IntoIterator>(self, derive: impl Fn(R) -> I) -> Slice<I::Item> {
+        Slice {
+            rows: self.rows.into_iter().flat_map(derive).collect(),
+            end: self.end,
+            cost: self.cost,
+        }
+    }
+
     /// Leaves out the rows after a token.
     pub(crate) fn cut(&mut self, end: i64, token: impl Fn(&R) -> i64) {
         if end < self.end {
@@ -92,6 +102,23 @@ impl CqlSession {
         verb: Verb,
         cql: Cql,
         size: SliceSize,
+        range: (i64, i64),
+        token: impl Fn(&R) -> i64,
+    ) -> StoreResult<Slice<R>>
+    where
+        R: for<'f, 'm> DeserializeRow<'f, 'm>,
+    {
+        self.read_slice_at(cql.profile(), verb, cql, size, range, token)
+            .await
+    }
+
+    /// [`CqlSession::read_slice`] at another level than that of the statement.
+    pub(crate) async fn read_slice_at<R>(
+        self: &Arc<Self>,
+        level: ConsistencyProfile,
+        verb: Verb,
+        cql: Cql,
+        size: SliceSize,
         (from, to): (i64, i64),
         token: impl Fn(&R) -> i64,
     ) -> StoreResult<Slice<R>>
@@ -101,7 +128,7 @@ impl CqlSession {
         let (mut limit, mut cost) = (size.rows, 0);
         loop {
             let key = row![from, to, limit];
-            let read = self.read_in_pages::<R>(size.page, cql.profile(), verb, cql, key);
+            let read = self.read_in_pages::<R>(size.page, level, verb, cql, key);
             let mut rows = read.await?;
             cost += rows.len();
             let is_all = rows.len() < usize::try_from(limit).unwrap_or(usize::MAX);

@@ -9,7 +9,7 @@
 //! The edits of an account are only in the directory.
 
 use cassmail_mail::AccountId;
-use cassmail_store::directory::{Credentials, Profile};
+use cassmail_store::directory::{Credentials, Profile, Referrer};
 use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
 
@@ -209,6 +209,9 @@ impl Core {
     ) -> StoreResult<u64> {
         let rows = account.map(|(profile, credentials)| (profile.encode(), credentials.encode()));
         let ((profile, credentials), now) = (rows.unwrap_or_default(), self.later_than(None));
+        self.index_new_targets(verb, &Referrer::Account(id), &before.profile, &profile)
+            .await?;
+
         let credentials = before.credentials.put(credentials, now);
         let generation = generation_of(&credentials.base, credentials.at);
         let mut change = CqlChange::new();

@@ -19,7 +19,8 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::directory::{
-    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, Renaming,
+    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, Referrer, Renaming,
+    TargetPattern,
 };
 use cassmail_store::{
     AccountLookup, Accounts, AddressLookup, AddressName, AddressNames, ErrorKind, Feature,
@@ -56,7 +57,7 @@ pub(crate) enum Lifecycle {
 }
 
 /// The names of a domain are spread over this many partitions.
-const SHARDS: u8 = 4;
+pub(super) const SHARDS: u8 = 4;
 
 /// At most this many address rows are read at once for a list.
 const MAX_CONCURRENT_READS: usize = 32;
@@ -149,7 +150,7 @@ impl Core {
         verb: Verb,
         address: &Address,
     ) -> StoreResult<AddressRow> {
-        let RecordLocation { table, key } = RecordLocation::of_address(address);
+        let RecordLocation { table, key, .. } = RecordLocation::of_address(address);
         let found = self.read_everywhere(verb, table.read, key).await?.pop();
         AddressRow::decode(
             verb,
@@ -210,6 +211,9 @@ impl Core {
         let write = address_row.cells.put(entry.encode(), self.later_than(None));
         let at = write.at;
         if entry.is_in_use() {
+            let referrer = Referrer::Alias(address.clone());
+            self.index_new_targets(verb, &referrer, &address_row.cells, &write.base)
+                .await?;
             self.put_name(verb, address, &entry, at).await?;
         }
         let change = RecordLocation::of_address(address).statements(write);
@@ -713,6 +717,14 @@ impl Accounts for Cassandra {
         Box::pin(async move {
             let _guard = self.core.session.enter(VERB)?;
             self.core.address_names(VERB, &domain, after, limit).await
+        })
+    }
+
+    fn referrers(&self, targets: TargetPattern) -> StoreFuture<'_, Option<Vec<Referrer>>> {
+        const VERB: Verb = "search for aliases and forwards";
+        Box::pin(async move {
+            let _guard = self.core.session.enter(VERB)?;
+            self.core.referrers(VERB, &targets).await
         })
     }
 

@@ -12,3 +12,5 @@ pub(crate) mod lookup;
 pub(crate) mod record_cells;
 mod record_writes;
 mod small_records;
+pub(crate) mod target_index;
+pub(crate) mod target_walk;

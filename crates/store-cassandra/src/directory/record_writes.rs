@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::directory::RowChange;
+use cassmail_store::directory::{Referrer, RowChange};
 use cassmail_store::{Feature, ListedKind, RecordKind, StoreError, StoreResult};
 
 use crate::cassandra::Core;
@@ -80,6 +80,8 @@ const WORKERS: RecordTable = RecordTable {
 pub(super) struct RecordLocation {
     pub(super) table: RecordTable,
     pub(super) key: BoundRow,
+    /// The name of the record in the index of targets; none if it can have no targets.
+    referrer: Option<Referrer>,
 }
 
 impl RecordLocation {
@@ -91,7 +93,11 @@ impl RecordLocation {
             RecordKind::Keyed => (WORKERS, row![name]),
             RecordKind::FurtherSenders => (WORKERS, row![format!("senders/{name}")]),
         };
-        Self { table, key }
+        Self {
+            table,
+            key,
+            referrer: None,
+        }
     }
 
     pub(super) fn of_address(address: &Address) -> Self {
@@ -99,11 +105,13 @@ impl RecordLocation {
         Self {
             table: ADDRESSES,
             key,
+            referrer: Some(Referrer::Alias(address.clone())),
         }
     }
 
     pub(super) fn of_account(table: RecordTable, id: AccountId) -> Self {
         Self {
+            referrer: (table.part == PROFILES.part).then_some(Referrer::Account(id)),
             table,
             key: row![id],
         }
@@ -145,7 +153,7 @@ impl Core {
         &self,
         level: ConsistencyProfile,
         verb: Verb,
-        RecordLocation { table, key }: &RecordLocation,
+        RecordLocation { table, key, .. }: &RecordLocation,
     ) -> StoreResult<RecordCells> {
         let mut rows = self
             .session
@@ -173,6 +181,10 @@ impl Core {
             cells.change_whole(change, now)
         };
         let write = write.map_err(|kind| StoreError::new(kind, verb))?;
+        if let Some(referrer) = &location.referrer {
+            self.index_new_targets(verb, referrer, &cells, &write.base)
+                .await?;
+        }
         self.write_record(verb, location.statements(write)).await?;
 
         if !cells.old_removals(self.clock().wall()).is_empty() {

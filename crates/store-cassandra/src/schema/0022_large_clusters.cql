@@ -14,3 +14,12 @@ CREATE TABLE IF NOT EXISTS trace_group (
     'compaction_window_unit': 'HOURS', 'compaction_window_size': 12}
   AND default_time_to_live = 1209600
   AND gc_grace_seconds = 864000;
+
+-- Which aliases and accounts pass mail on to an address. A row is written before the record that it
+-- stands for, and only a scrub deletes it, so readers check it (see directory/target_index.rs).
+CREATE TABLE IF NOT EXISTS address_by_target (
+  domain text, shard smallint, target text, referrer text, is_account boolean,
+  PRIMARY KEY ((domain, shard), target, referrer))
+  WITH compaction = {'class': 'UnifiedCompactionStrategy', 'scaling_parameters': 'L10'}
+  AND compression = {'class': 'LZ4Compressor', 'chunk_length_in_kb': 4}
+  AND gc_grace_seconds = 864000;

@@ -7,7 +7,7 @@
 //! 1. Refuse if an older node lives. Nothing has changed yet.
 //! 2. Raise the oldest version that may start.
 //! 3. Wait for the first heartbeat of a node that has just started, and look again.
-//! 4. Move the data that only older programs have written.
+//! 4. Move and index the data that only older programs have written.
 //! 5. Store that the upgrade is finished.
 //!
 //! An older node has ended only if it has said so itself. Its heartbeat cannot show that: a
@@ -123,6 +123,7 @@ impl Cassandra {
 
         core.move_packed_cells().await?;
         if !core.all_nodes_know(Feature::LargeClusters) {
+            core.fill_target_index(FINISH).await?;
             core.end_ungrouped_trace().await?;
         }
         core.raise_version(FINISHED).await?;

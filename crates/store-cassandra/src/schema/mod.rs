@@ -519,7 +519,7 @@ mod tests {
             }
         }
         assert_eq!(ids.len(), tables);
-        assert_eq!(tables, 31);
+        assert_eq!(tables, 33);
     }
 
     #[test]

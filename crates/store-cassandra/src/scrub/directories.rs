@@ -13,6 +13,7 @@ use crate::concurrency::run_each;
 use crate::directory::account_rows::CopyState;
 use crate::directory::accounts::Lifecycle;
 use crate::directory::record_cells::RecordColumns;
+use crate::directory::target_walk::TargetSource;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
 use crate::rows::{Micros, id_of, octets, row};
@@ -98,6 +99,10 @@ impl Run<'_> {
                 self.drop_bucket(fix).await;
             }
         }
+
+        // Only now do all these accounts have a current copy.
+        self.add_missing_targets(TargetSource::ProfileCopies, from, slice.end)
+            .await?;
         Ok(slice.end)
     }
 

@@ -213,7 +213,11 @@ mod tests {
     use crate::schema::{FILES, statements};
 
     /// Tables that are not walked, each with the reason.
-    const SKIPPED_TABLES: [(&str, &str); 11] = [
+    const SKIPPED_TABLES: [(&str, &str); 12] = [
+        (
+            "address_by_target",
+            "read with the records that need its rows",
+        ),
         ("blob_ref", "read with the first chunk of its body"),
         (
             "meta",

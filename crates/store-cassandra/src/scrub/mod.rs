@@ -12,6 +12,7 @@
 //! | directories | buckets to retire, removals to finish | `directories.rs` |
 //! | bodies | chunks whose owners are gone, chunks without a first one | `bodies.rs` |
 //! | addresses, names | names that are not listed, or listed and not in use | `names.rs` |
+//! | with the above | targets that their index lacks, or that only it has | `targets.rs` |
 //! | queue | mail for other servers that no node sends | `queue.rs` |
 //!
 //! The rules, which no walk breaks:
@@ -38,6 +39,7 @@ mod position;
 mod queue;
 mod report;
 mod suspects;
+mod targets;
 
 use std::fmt;
 use std::num::NonZeroU32;

@@ -11,10 +11,9 @@ use crate::concurrency::run_each;
 use crate::directory::accounts::{address_of, kind_of, shard_of};
 use crate::directory::address_mark::{AddressMark, first_account, first_entry};
 use crate::directory::record_cells::RecordColumns;
+use crate::directory::target_walk::{AddressCells, TargetSource};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
-
-type AddressCells = (i64, String, String, Option<Vec<u8>>, Option<i64>);
 
 type NameCells = (i64, String, i16, String, Option<i8>, Option<i64>);
 
@@ -39,10 +38,13 @@ impl Run<'_> {
     pub(super) async fn addresses(&mut self, from: i64, to: i64) -> Result<i64, ScrubError> {
         let token = |row: &AddressCells| row.0;
         let slice = self.slice(Cql::WalkAddresses, (from, to), token).await?;
+        self.add_missing_targets(TargetSource::Aliases, from, slice.end)
+            .await?;
+
         let checker = self.checker();
         let mut checks = Vec::new();
         let mut reassigned = Vec::new();
-        for (_, domain, local, entry, written_at) in slice.rows {
+        for (_, domain, local, entry, written_at, _) in slice.rows {
             let Some(Ok(entry)) = entry.map(|entry| AddressEntry::decode(&entry)) else {
                 continue;
             };
@@ -109,6 +111,8 @@ impl Run<'_> {
     pub(super) async fn names(&mut self, from: i64, to: i64) -> Result<i64, ScrubError> {
         let token = |row: &NameCells| row.0;
         let slice = self.slice(Cql::WalkNames, (from, to), token).await?;
+        self.drop_stale_targets(from, slice.end).await?;
+
         let checker = self.checker();
         let mut checks = Vec::with_capacity(slice.rows.len());
         for (_, domain, shard, local, _, written_at) in slice.rows {

@@ -141,6 +141,12 @@ counts! {
     NamesStale: Fixed, "names_stale", "listed names without an address";
     /// Of these, dropped.
     NamesDropped: Fixed, "names_dropped", "of these, removed";
+    /// Targets of aliases and accounts that were not in their index.
+    TargetsMissing: Fixed, "targets_missing", "targets of aliases and forwards not in their index";
+    /// Of these, added.
+    TargetsAdded: Fixed, "targets_added", "of these, added";
+    /// Rows of the index of targets that no record needed any more.
+    TargetsDropped: Size, "targets_dropped", "former targets removed from their index";
     /// Messages for other servers that no node sends.
     Stranded: Fixed, "stranded_messages", "messages for other servers that no node sends";
     /// Of these, pointed out to a node that takes them over.

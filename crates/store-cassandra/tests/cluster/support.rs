@@ -87,7 +87,8 @@ pub(crate) struct Keyspace {
 static IDLE_KEYSPACES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static KEYSPACE_COUNT: AtomicU32 = AtomicU32::new(0);
 
-pub(crate) const TABLES: [&str; 30] = [
+pub(crate) const TABLES: [&str; 31] = [
+    "address_by_target",
     "address",
     "address_by_domain",
     "account",

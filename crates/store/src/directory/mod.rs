@@ -14,6 +14,7 @@ mod roles;
 mod self_service;
 mod sending_limits;
 mod sts_setting;
+mod targets;
 
 pub use administrators::{
     AdminName, AdminNameError, Administrator, DomainAccess, Rights, Scope, ScopeError,
@@ -40,3 +41,4 @@ pub use roles::{Extra, Role, RoleError};
 pub use self_service::SelfService;
 pub use sending_limits::SendingLimits;
 pub use sts_setting::{OwnStsMode, StsSetting};
+pub use targets::{Referrer, TargetPattern};

@@ -10,6 +10,7 @@ use crate::directory::quota::Quota;
 use crate::directory::record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, Credentials, Profile,
 };
+use crate::directory::{Referrer, TargetPattern};
 use crate::traits::lookup::{AccountLookup, AddressLookup, MailboxView};
 
 /// An account to be created.
@@ -156,6 +157,15 @@ pub trait Accounts: Send + Sync {
             let next = last.map(|last| last.local.clone());
             Ok(AddressNames { names, next })
         })
+    }
+
+    /// The aliases and accounts that may have one of these targets; none if the store has no index
+    /// of targets, so that all have to be read.
+    ///
+    /// *Promise*: it has each one that has such a target by an acknowledged change, and may have
+    /// others that had one. *Cancel*: harmless.
+    fn referrers(&self, _targets: TargetPattern) -> StoreFuture<'_, Option<Vec<Referrer>>> {
+        Box::pin(std::future::ready(Ok(None)))
     }
 
     /// Creates an account with this profile and an empty maildrop, in the next generation of its
