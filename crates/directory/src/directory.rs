@@ -522,6 +522,11 @@ impl Directory {
         Ok(None)
     }
 
+    /// The character before a tag; none if tags are off.
+    pub fn tag_separator(&self) -> Option<char> {
+        self.options.tag_separator
+    }
+
     /// `bob@` for `bob+lists@`; none if the address has no tag.
     pub fn without_tag(&self, address: &Address) -> Option<Address> {
         let separator = self.options.tag_separator?;

@@ -52,12 +52,6 @@ impl TargetPattern {
     pub fn prefix(&self) -> &str {
         &self.prefix
     }
-
-    /// Whether a target is one of these.
-    pub fn matches(&self, target: &Address) -> bool {
-        let key = Self::address(target);
-        key.domain == self.domain && key.prefix.starts_with(&self.prefix)
-    }
 }
 
 impl AddressEntry {

@@ -1,6 +1,7 @@
 //! Manages aliases, and accounts that forward.
 
 mod alias_import;
+pub(super) mod reference_search;
 mod references;
 
 pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};

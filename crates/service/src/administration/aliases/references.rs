@@ -1,16 +1,15 @@
 //! Finds the entries that name an address as a target, lets them follow a new name, and tells which
 //! targets get no mail.
-//!
-//! The store has no index by target, so a search lists the addresses of all domains.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_directory::{Resolution, postmaster_of};
+use cassmail_directory::Resolution;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::StoreError;
-use cassmail_store::directory::{AddressEntry, AddressFilter, DomainEntry, Profile};
+use cassmail_store::directory::{AddressEntry, DomainEntry, Profile};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::reference_search::ReferenceSearch;
 use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// An entry that names an address as a target of mail.
@@ -108,20 +107,23 @@ impl Administration {
     }
 
     /// The entries that lead to an address, directly or through aliases. Forwards and copies are
-    /// only searched in its own domain, since each account has to be read for them.
+    /// only searched in its own domain: without an index, each account has to be read for them.
     pub async fn references_to(&self, address: &Address) -> AdminResult<Vec<Reference>> {
         let address = self.directory.canonical(address);
-        let is_own = |domain: &Domain| domain.canonical() == *address.domain();
-        let mut rest = self.all_references(is_own).await?;
-        let (mut found, mut level) = (Vec::new(), BTreeSet::from([address.clone()]));
+        let mut search = ReferenceSearch::new(self)
+            .await?
+            .with_accounts_of(address.domain());
+
+        let mut found = Vec::new();
+        let mut level = BTreeSet::from([address]);
+        let mut seen = level.clone();
         while !level.is_empty() {
-            let leading = rest.extract_if(.., |one| level.contains(&one.meant));
-            let leading: Vec<_> = leading.collect();
-            let aliases = leading
+            let leading = search.meaning(&level).await?;
+            level = leading
                 .iter()
-                .filter(|one| one.kind == ReferenceKind::Alias);
-            level = aliases
-                .map(|one| self.directory.canonical(&one.holder))
+                .filter(|reference| reference.kind == ReferenceKind::Alias)
+                .map(|alias| self.directory.canonical(&alias.holder))
+                .filter(|alias| seen.insert(alias.clone()))
                 .collect();
             found.extend(leading);
         }
@@ -130,29 +132,38 @@ impl Administration {
 
     /// The entries of other domains that name an address in this one.
     pub async fn references_into(&self, domain: &Domain) -> AdminResult<Vec<Reference>> {
-        let is_in = |address: &Address| address.domain().canonical() == domain.canonical();
-        let mut all = self.all_references(|_| true).await?;
-        all.retain(|one| is_in(&one.target) && !is_in(&one.holder));
-        Ok(all)
+        let mut references = ReferenceSearch::new(self).await?.in_domain(domain).await?;
+        references.retain(|reference| reference.holder.domain().canonical() != domain.canonical());
+        Ok(references)
     }
 
-    /// Gives each entry the target that `new_target` returns for it, if any. It can be repeated.
-    pub(crate) async fn retarget(
+    /// Gives all entries that mean the old address the new one. It can be repeated.
+    pub(crate) async fn retarget_address(&self, old: &Address, new: &Address) -> AdminResult<()> {
+        let old = BTreeSet::from([self.directory.canonical(old)]);
+        let references = ReferenceSearch::new(self).await?.meaning(&old).await?;
+        self.retarget(references, |_| new.clone()).await
+    }
+
+    /// Gives all entries that name an address in the old domain that address in the new one.
+    pub(crate) async fn retarget_domain(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
+        let references = ReferenceSearch::new(self).await?.in_domain(old).await?;
+        self.retarget(references, |target| target.with_domain(new.clone()))
+            .await
+    }
+
+    async fn retarget(
         &self,
-        new_target: impl Fn(&Reference) -> Option<Address>,
+        references: Vec<Reference>,
+        new_target: impl Fn(&Address) -> Address,
     ) -> AdminResult<()> {
-        let all = self.all_references(|_| true).await?;
-        let changes: Vec<_> = all
-            .iter()
-            .filter_map(|it| Some((it, new_target(it)?)))
-            .collect();
-        if !changes.is_empty() {
+        if !references.is_empty() {
             // A target that another data center has removed would come back under its new name.
             let verb = "change the entries with the old name";
             self.changed(self.store.check_data_centers(verb).await)?;
         }
-        for (reference, new) in changes {
-            self.replace_target(reference, &new).await?;
+        for reference in references {
+            self.replace_target(&reference, &new_target(&reference.target))
+                .await?;
         }
         Ok(())
     }
@@ -209,91 +220,6 @@ impl Administration {
             }
             _ => Ok(()),
         }
-    }
-
-    /// The targets of all aliases and domains, and of the accounts in the domains that
-    /// `reads_accounts` selects.
-    async fn all_references(
-        &self,
-        reads_accounts: impl Fn(&Domain) -> bool,
-    ) -> AdminResult<Vec<Reference>> {
-        let mut all = Vec::new();
-        for domain in self.domains().await? {
-            if domain.alias_of.is_some() {
-                continue;
-            }
-            all.extend(self.references_of_domain(&domain).await?);
-            let filter = if reads_accounts(&domain.name) {
-                AddressFilter::InUse
-            } else {
-                AddressFilter::Aliases
-            };
-            let entries = self.addresses_of(&domain.name, filter).await?.into_iter();
-            let reads = entries.map(|(address, entry)| self.references_of(address, entry));
-            let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_READS);
-            while let Some(references) = reads.try_next().await? {
-                all.extend(references);
-            }
-        }
-        Ok(all)
-    }
-
-    async fn references_of_domain(&self, domain: &DomainEntry) -> AdminResult<Vec<Reference>> {
-        let Some(holder) = postmaster_of(domain) else {
-            return Ok(Vec::new());
-        };
-        let postmaster = self.directory.postmaster_target(domain);
-        let postmaster = postmaster.map(|target| (ReferenceKind::Postmaster, target.clone()));
-        let catch_all = domain
-            .catch_all
-            .clone()
-            .map(|target| (ReferenceKind::CatchAll, target));
-        self.references(holder, postmaster.into_iter().chain(catch_all).collect())
-            .await
-    }
-
-    async fn references_of(
-        &self,
-        holder: Address,
-        entry: AddressEntry,
-    ) -> AdminResult<Vec<Reference>> {
-        let mut named = Vec::new();
-        match entry {
-            AddressEntry::Alias { targets, .. } => {
-                named.extend(
-                    targets
-                        .into_iter()
-                        .map(|target| (ReferenceKind::Alias, target)),
-                );
-            }
-            AddressEntry::Account { id, .. } => {
-                if let Some((profile, _)) = self.store.account(id).await? {
-                    let forwards = profile.forwarding.into_iter().flat_map(|one| one.targets);
-                    named.extend(forwards.map(|target| (ReferenceKind::Forward, target)));
-                    let deputies = self.present_deputies(profile.deputies).into_iter();
-                    named.extend(deputies.map(|deputy| (ReferenceKind::Copy, deputy.address)));
-                }
-            }
-            AddressEntry::Removed { .. } => {}
-        }
-        self.references(holder, named).await
-    }
-
-    async fn references(
-        &self,
-        holder: Address,
-        named: Vec<(ReferenceKind, Address)>,
-    ) -> AdminResult<Vec<Reference>> {
-        let mut references = Vec::with_capacity(named.len());
-        for (kind, target) in named {
-            references.push(Reference {
-                kind,
-                holder: holder.clone(),
-                meant: self.meant_by(&target, holder.domain()).await?,
-                target,
-            });
-        }
-        Ok(references)
     }
 
     /// The canonical address that a target means. `hosted` is a domain that is known to be no

@@ -70,13 +70,10 @@ impl Administration {
                 .put_alias(to.clone(), vec![from.clone()].into())
                 .await?;
         }
-        let old = self.directory.canonical(&from);
-        let old_domain = from.domain().clone();
-        self.move_account(from, to.clone()).await?;
+        self.move_account(from.clone(), to.clone()).await?;
         drop(turns);
-        self.retarget(|reference| (reference.meant == old).then(|| to.clone()))
-            .await?;
-        self.end_foreign_spam_accounts(&old_domain, &to).await
+        self.retarget_address(&from, &to).await?;
+        self.end_foreign_spam_accounts(from.domain(), &to).await
     }
 
     /// Remembers the address of an account that is still moving here: the old server knows no
@@ -159,15 +156,6 @@ impl Administration {
             conflicts,
             has_ldap: self.ldap.directory(&new).is_some(),
         })
-    }
-
-    /// Gives all entries that name an address in the old domain that address in the new one.
-    pub(super) async fn retarget_domain(&self, old: &Domain, new: &Domain) -> AdminResult<()> {
-        self.retarget(|reference| {
-            let target = in_domain(&reference.target, old, new);
-            (target != reference.target).then_some(target)
-        })
-        .await
     }
 
     /// The domain to which the addresses move, as it is served, and the settings of the old one

@@ -1,14 +1,16 @@
 //! Finds aliases: by a part of their address, and by an account that they deliver to.
 
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use cassmail_mail::Address;
-use cassmail_store::directory::DomainAccess;
+use cassmail_store::directory::{DomainAccess, DomainEntry, Referrer};
 use futures_util::future::try_join_all;
 
 use super::name_scan::{NAMES_PER_READ, NameBatch, NameScan, SEARCH_TIMEOUT};
 use super::{AddressSelection, ListPage, ListPosition, NamePattern};
 use crate::administration::aliases::AliasSummary;
+use crate::administration::aliases::reference_search::ReferenceSearch;
 use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// The time for finding the aliases of an account: half of what its page may take.
@@ -17,6 +19,9 @@ const ACCOUNT_ALIASES_TIMEOUT: Duration = Duration::from_millis(50);
 /// This many reads are made however long they take, so that a small server shows all aliases of an
 /// account also while it is busy.
 const MIN_ACCOUNT_ALIASES_READS: usize = 8;
+
+/// Maximum number of aliases that are read for an account if the store has an index of targets.
+const MAX_INDEXED_ALIASES: usize = 500;
 
 /// The aliases that have an account as a target.
 #[derive(Debug, Default)]
@@ -67,10 +72,59 @@ impl Administration {
         account: &Address,
         visible: &DomainAccess,
     ) -> AdminResult<AccountAliases> {
-        let deadline = self.clock.now().after(ACCOUNT_ALIASES_TIMEOUT);
         let account = self.directory.canonical(account);
-        let mut domains = self.visible_domains(visible).await?;
+        let search = ReferenceSearch::new(self).await?;
+        let mut domains: Vec<_> = search
+            .hosted_domains()
+            .filter(|domain| visible.has(&domain.name))
+            .cloned()
+            .collect();
         domains.sort_by_key(|domain| domain.name.canonical() != *account.domain());
+
+        match search.referrers(&search.patterns_for(&account)).await? {
+            Some(referrers) => self.aliases_among(referrers, &account, &domains).await,
+            None => self.scan_for_aliases(&account, domains).await,
+        }
+    }
+
+    async fn aliases_among(
+        &self,
+        referrers: BTreeSet<Referrer>,
+        account: &Address,
+        domains: &[DomainEntry],
+    ) -> AdminResult<AccountAliases> {
+        let hosted: HashMap<_, _> = domains
+            .iter()
+            .map(|domain| &domain.name)
+            .zip(0_usize..)
+            .collect();
+        let mut candidates: Vec<_> = referrers
+            .into_iter()
+            .filter_map(|referrer| match referrer {
+                Referrer::Alias(alias) if hosted.contains_key(alias.domain()) => Some(alias),
+                _ => None,
+            })
+            .collect();
+        candidates.sort_by_key(|alias| hosted[alias.domain()]);
+        let is_complete = candidates.len() <= MAX_INDEXED_ALIASES;
+        candidates.truncate(MAX_INDEXED_ALIASES);
+
+        let mut aliases = Vec::new();
+        for addresses in candidates.chunks(MAX_CONCURRENT_READS) {
+            aliases.extend(self.aliases_with_target(addresses, account).await?);
+        }
+        Ok(AccountAliases {
+            aliases,
+            is_complete,
+        })
+    }
+
+    async fn scan_for_aliases(
+        &self,
+        account: &Address,
+        domains: Vec<DomainEntry>,
+    ) -> AdminResult<AccountAliases> {
+        let deadline = self.clock.now().after(ACCOUNT_ALIASES_TIMEOUT);
         let mut scan = NameScan::new(domains, NamePattern::default());
         let (mut found, mut reads) = (AccountAliases::default(), 0);
         let mut is_late = || {
@@ -82,11 +136,9 @@ impl Administration {
                 if is_late() {
                     return Ok(found);
                 }
-                for alias in self.read_aliases(addresses).await? {
-                    if self.has_target(&alias, &account).await? {
-                        found.aliases.push(alias);
-                    }
-                }
+                found
+                    .aliases
+                    .extend(self.aliases_with_target(addresses, account).await?);
             }
             if is_late() {
                 break;
@@ -94,6 +146,20 @@ impl Administration {
         }
         found.is_complete = scan.position().is_none();
         Ok(found)
+    }
+
+    async fn aliases_with_target(
+        &self,
+        addresses: &[Address],
+        account: &Address,
+    ) -> AdminResult<Vec<AliasSummary>> {
+        let mut aliases = Vec::new();
+        for alias in self.read_aliases(addresses).await? {
+            if self.has_target(&alias, account).await? {
+                aliases.push(alias);
+            }
+        }
+        Ok(aliases)
     }
 
     async fn has_target(&self, alias: &AliasSummary, account: &Address) -> AdminResult<bool> {
