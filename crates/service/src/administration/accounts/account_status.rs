@@ -3,8 +3,9 @@
 
 use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::directory::{AddressEntry, Quota};
+use cassmail_store::directory::Quota;
 use cassmail_store::sets::{HeldSender, LoginDay, sending_stops};
+use cassmail_store::{AccountLookup, MailboxView, Usage};
 use futures_util::future::try_join_all;
 
 use super::AccountSummary;
@@ -24,6 +25,7 @@ pub struct AccountStatus {
     pub(crate) created_on: LoginDay,
     /// Its own quota, completed by that of its domain.
     quota: Quota,
+    view: MailboxView,
 }
 
 /// The parts of a status that cost additional reads.
@@ -71,26 +73,44 @@ impl Administration {
         of_domain: Quota,
         parts: StatusParts,
     ) -> AdminResult<Option<AccountStatus>> {
-        let entry = self.store.resolve(address.clone()).await?;
-        let Some(AddressEntry::Account { id, .. }) = entry else {
-            return Ok(None);
-        };
-        let Some((profile, credentials)) = self.store.account(id).await? else {
-            return Ok(None);
-        };
+        match self.look_up_account(&address).await? {
+            Some((id, account)) => self
+                .status_of(address, id, account, of_domain, parts)
+                .await
+                .map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// The status of an account that was just read.
+    pub(crate) async fn status_of(
+        &self,
+        address: Address,
+        id: AccountId,
+        account: AccountLookup,
+        of_domain: Quota,
+        parts: StatusParts,
+    ) -> AdminResult<AccountStatus> {
+        let AccountLookup {
+            profile,
+            credentials,
+            view,
+            ..
+        } = account;
         let mut status = AccountStatus {
             id,
             created_on: LoginDay::of(profile.created_at),
             quota: profile.quota.over(of_domain),
             last_login: None,
             hold: None,
+            view,
             summary: AccountSummary {
                 address,
                 ..AccountSummary::of(profile, &credentials)
             },
         };
         self.read_parts(&mut status, parts).await?;
-        Ok(Some(status))
+        Ok(status)
     }
 
     /// Adds the parts that a status does not have yet.
@@ -123,6 +143,13 @@ impl Administration {
     async fn usage_for_list(&self, status: &AccountStatus) -> AdminResult<QuotaUsage> {
         let receiver = Receiver::new(status.id, status.quota);
         match self.quotas.quota_usage(receiver).await? {
+            unlimited if unlimited.limits.are_none() && self.store.address_ttl().is_some() => {
+                let entries = self.store.list_from(status.id, status.view.clone()).await?;
+                Ok(QuotaUsage {
+                    used: Some(Usage::of(&entries)),
+                    ..unlimited
+                })
+            }
             QuotaUsage { used: None, .. } => Ok(self.quotas.counted(receiver).await?),
             known => Ok(known),
         }

@@ -28,11 +28,13 @@ pub use stored_passwords::StoredPassword;
 use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::directory::{
-    AccountState, AddressEntry, AddressFilter, AppPassword, Bound, Change, Credentials, Forwarding,
+    AccountState, AddressEntry, AppPassword, Bound, Change, Credentials, DomainEntry, Forwarding,
     LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits, ldap_entry_id,
 };
 use cassmail_store::sets::SetOwner;
-use cassmail_store::{ErrorKind, NewAccount, StoreError};
+use cassmail_store::{
+    AccountLookup, AddressLookup, AddressName, ErrorKind, NewAccount, StoreError,
+};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::older_nodes::NewerSetting;
@@ -179,6 +181,9 @@ pub struct AppPasswordSummary {
 /// The maximum number of app passwords per account. A SCRAM login tries all of them, which costs
 /// two hashes each.
 pub(super) const MAX_APP_PASSWORDS: usize = 50;
+
+/// A list reads at least this many names at once, since aliases may lie between its accounts.
+const MIN_NAMES_PER_READ: usize = 100;
 
 impl Administration {
     /// Creates an account that is enabled and has no quota of its own.
@@ -450,38 +455,83 @@ impl Administration {
     pub async fn accounts(
         &self,
         domain: &Domain,
-        after: Option<LocalPart>,
+        mut after: Option<LocalPart>,
         limit: usize,
     ) -> AdminResult<Vec<AccountSummary>> {
         let domain = self.served(domain).await?;
-        let of_domain = domain.quota;
-        let found = self
-            .store
-            .addresses(domain.name, AddressFilter::Accounts, after, limit);
-        let mut reads = Vec::with_capacity(limit);
-        for (address, entry) in found.await? {
-            if let AddressEntry::Account { id, .. } = entry {
-                reads.push(self.listed_account(address, id, of_domain));
+
+        let mut summaries = Vec::new();
+        while summaries.len() < limit {
+            let room = limit - summaries.len();
+            let page = self
+                .store
+                .address_names(domain.name.clone(), after, room.max(MIN_NAMES_PER_READ))
+                .await?;
+
+            let mut names = page.names.into_iter();
+            while summaries.len() < limit && names.len() > 0 {
+                let reads: Vec<_> = names
+                    .by_ref()
+                    .take(limit - summaries.len())
+                    .map(|name| self.listed_account(&domain, name))
+                    .collect();
+                let found: Vec<_> = stream::iter(reads)
+                    .buffered(MAX_CONCURRENT_READS)
+                    .try_collect()
+                    .await?;
+                summaries.extend(found.into_iter().flatten());
+            }
+
+            after = page.next;
+            if after.is_none() {
+                break;
             }
         }
-        let summaries: Vec<_> = stream::iter(reads)
-            .buffered(MAX_CONCURRENT_READS)
-            .try_collect()
-            .await?;
-        Ok(summaries.into_iter().flatten().collect())
+        Ok(summaries)
     }
 
-    /// None if it was removed since it was listed.
-    async fn listed_account(
+    /// The account at an address in its stored spelling. In a cluster that is mostly one request.
+    pub(super) async fn look_up_account(
         &self,
-        address: Address,
-        id: AccountId,
-        of_domain: Quota,
-    ) -> AdminResult<Option<AccountSummary>> {
-        let Some((profile, credentials)) = self.store.account(id).await? else {
+        address: &Address,
+    ) -> AdminResult<Option<(AccountId, AccountLookup)>> {
+        let Some(AddressLookup {
+            entry: AddressEntry::Account { id, .. },
+            account,
+        }) = self.store.look_up_address(address.clone()).await?
+        else {
             return Ok(None);
         };
-        let quota = profile.quota.over(of_domain);
+        Ok(match account {
+            Some(account) => Some((id, *account)),
+            None => self.store.look_up(id).await?.map(|account| (id, account)),
+        })
+    }
+
+    /// None if the name is no account.
+    async fn listed_account(
+        &self,
+        domain: &DomainEntry,
+        name: AddressName,
+    ) -> AdminResult<Option<AccountSummary>> {
+        let address = Address::new(name.local, domain.name.clone());
+        // After an interrupted rename, an account can be listed as an alias.
+        if !name.is_account && self.directory.account_at(&address).await?.is_none() {
+            return Ok(None);
+        }
+        let Some((
+            id,
+            AccountLookup {
+                profile,
+                credentials,
+                ..
+            },
+        )) = self.look_up_account(&address).await?
+        else {
+            return Ok(None);
+        };
+
+        let quota = profile.quota.over(domain.quota);
         let quota_usage = self.quotas.quota_usage(Receiver::new(id, quota)).await;
         Ok(Some(AccountSummary {
             address,
