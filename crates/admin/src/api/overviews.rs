@@ -23,6 +23,17 @@ pub const OF_DOMAIN: Endpoint<Domain, Query<FiguresQuery>, Maybe<DomainFiguresIn
         .summary("Shows the last count of a domain; null while the first one runs.")
         .domain_in_path();
 
+pub const COUNT_PROGRESS: Endpoint<Domain, (), Maybe<CountProgress>> =
+    Endpoint::get("/v1/domains/{name}/figures/progress", Scope::DomainsRead)
+        .summary("Shows how far a fresh count on this node has come; null if none runs.")
+        .domain_in_path();
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct CountProgress {
+    /// The accounts that were read so far.
+    pub accounts: u64,
+}
+
 /// An account with its state of the moment. It has `used` also without a quota.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct AccountRow {

@@ -12,8 +12,8 @@ use super::{Api, ApiResult, Call, Routes};
 use crate::api::Maybe;
 use crate::api::accounts::AccountInfo;
 use crate::api::overviews::{
-    AccountAlias, AccountOverview, AccountRow, DomainFiguresInfo, FiguresQuery, OF_ACCOUNT,
-    OF_DOMAIN,
+    AccountAlias, AccountOverview, AccountRow, COUNT_PROGRESS, CountProgress, DomainFiguresInfo,
+    FiguresQuery, OF_ACCOUNT, OF_DOMAIN,
 };
 use crate::api::retention::Mode;
 
@@ -21,6 +21,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
     routes
         .serve(OF_ACCOUNT, of_account)
         .serve(OF_DOMAIN, of_domain)
+        .serve(COUNT_PROGRESS, count_progress)
 }
 
 impl AccountRow {
@@ -50,7 +51,7 @@ impl From<DomainFigures> for DomainFiguresInfo {
             awaiting_import: figures.awaiting_import,
             old_hashes: figures.old_hashes,
             is_sortable: figures.accounts <= MAX_ACCOUNT_READS as u64,
-            counted_at: figures.counted_at.as_secs(),
+            counted_at: figures.counted_at,
         }
     }
 }
@@ -82,4 +83,10 @@ async fn of_domain(
         known.into_iter().flatten().next()
     };
     Ok(Maybe(figures.map(Into::into)))
+}
+
+async fn count_progress(api: Api, call: Call<Domain, ()>) -> ApiResult<Maybe<CountProgress>> {
+    let domain = api.administration.domain(&call.at).await?;
+    let accounts = api.administration.count_progress(&domain);
+    Ok(Maybe(accounts.map(|accounts| CountProgress { accounts })))
 }

@@ -37,6 +37,9 @@ pub(crate) enum DomainCommand {
     Show {
         /// Name of the domain
         name: String,
+        /// Count now, even if the domain has over 10,000 accounts and a count of the last day
+        #[arg(long)]
+        count: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,

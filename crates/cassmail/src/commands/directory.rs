@@ -6,6 +6,7 @@ mod app_password;
 mod bulk;
 mod caps;
 mod domain;
+mod figures;
 mod forward;
 mod mta_sts;
 mod search;

@@ -129,3 +129,43 @@ fn a_rule_that_removes_mail_is_set_in_a_terminal_without_a_question_after_yes() 
         server.join().unwrap();
     }
 }
+
+#[test]
+fn domain_show_counts_unless_a_large_domain_has_a_recent_count() {
+    const PATH: &str = "> GET /v1/domains/a.example";
+    let now = jiff::Timestamp::now().as_second();
+    let figures = |query: &str, accounts: u32, hours: i64| {
+        let figures = serde_json::json!({
+            "accounts": accounts, "aliases": 0, "used": { "messages": 0, "octets": 0 },
+            "disabled": 0, "full": 0, "awaiting_import": 0, "old_hashes": 0,
+            "is_sortable": false, "counted_at": now - hours * 3600,
+        });
+        format!("{PATH}/figures{query} 200 {figures}")
+    };
+    let domain = LATEST
+        .lines()
+        .find(|line| line.starts_with(&format!("{PATH} ")))
+        .unwrap();
+    let fresh = figures("?fresh=true", 7, 0);
+
+    for (flag, last, is_kept) in [
+        (None, figures("", 10_001, 20), true),
+        (None, figures("", 10_001, 26), false),
+        (None, figures("", 10_000, 0), false),
+        (Some("--count"), String::new(), false),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = UnixListener::bind(folder.path().join("admin.sock")).unwrap();
+        let exchanges = format!("{domain}\n{last}\n{fresh}");
+        std::thread::spawn(move || serve(&socket, &exchanges));
+
+        let mut command = cassmail(&["domain", "show", "a.example", "--data"]);
+        let shown = run_with(command.arg(folder.path()).args(flag), b"").stdout;
+        assert_eq!(
+            shown.contains("to count again: --count"),
+            is_kept,
+            "{shown}"
+        );
+        assert_eq!(shown.contains("accounts    7"), !is_kept, "{shown}");
+    }
+}

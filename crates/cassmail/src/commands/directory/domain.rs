@@ -37,7 +37,9 @@ pub(crate) async fn domain(client: &Client, command: cli::DomainCommand) -> Outc
         cli::DomainCommand::Rename { old, new, yes } => {
             rename_domain(client, &old, new, yes).await?;
         }
-        cli::DomainCommand::Show { name, json } => super::show::domain(client, &name, json).await?,
+        cli::DomainCommand::Show { name, count, json } => {
+            super::show::domain(client, &name, count, json).await?;
+        }
         cli::DomainCommand::List {
             search,
             usage,

@@ -2,17 +2,16 @@
 
 use std::fmt::Display;
 
-use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::domains;
-use cassmail_admin::api::overviews::{AccountRow, FiguresQuery, OF_ACCOUNT, OF_DOMAIN};
+use cassmail_admin::api::overviews::{AccountRow, OF_ACCOUNT};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 
 use super::domain::setting_notes;
-use super::{forward, mta_sts, sending_limits};
+use super::{figures, forward, mta_sts, sending_limits};
 use crate::commands::api::call;
-use crate::commands::output::{day, print_json, word};
+use crate::commands::output::{day, moment, print_json, word};
 use crate::commands::{quota, retention};
 
 fn line(name: &str, value: impl Display) {
@@ -78,10 +77,19 @@ pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outco
     Ok(())
 }
 
-pub(super) async fn domain(client: &Client, name: &str, json: bool) -> Outcome {
+pub(super) async fn domain(client: &Client, name: &str, count: bool, json: bool) -> Outcome {
     let mut domain = call(client, &domains::SHOW, [name], &()).await?;
-    let fresh = Query(FiguresQuery { fresh: Some(true) });
-    let figures = call(client, &OF_DOMAIN, [name], &fresh).await?;
+    let kept = if count {
+        None
+    } else {
+        figures::kept(client, name).await
+    };
+    let is_kept = kept.is_some();
+    let figures = match kept {
+        Some(figures) => figures,
+        None => figures::count(client, name).await?,
+    };
+
     if json {
         domain.set_json("figures", &figures);
         print_json(&domain);
@@ -112,6 +120,12 @@ pub(super) async fn domain(client: &Client, name: &str, json: bool) -> Outcome {
         }
         line("aliases", figures.aliases);
         line("stored", quota::used(&figures.used));
+        if is_kept {
+            line(
+                "counted",
+                format!("{}; to count again: --count", moment(figures.counted_at)),
+            );
+        }
     }
     settings(&[setting_notes(&domain)]);
     Ok(())

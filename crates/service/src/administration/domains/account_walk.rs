@@ -1,12 +1,14 @@
 //! Walks over the accounts of a domain. The caller says what to read of each account.
 
+use std::time::Duration;
+
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::Store;
 use cassmail_store::directory::{AddressEntry, AddressFilter};
 use futures_util::future::try_join_all;
 
 use super::AddressCounts;
-use crate::administration::{AdminResult, MAX_CONCURRENT_READS};
+use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
 /// Maximum number of addresses in one read of the store.
 const PAGE_SIZE: usize = 500;
@@ -88,5 +90,33 @@ impl AccountWalk {
             results.extend(self.step(store, read).await?);
         }
         Ok((self.counts, results))
+    }
+}
+
+/// Slows down walks in the background of a cluster, so that they leave Cassandra to the mail.
+#[derive(Debug, Default)]
+pub struct WalkPace {
+    accounts: usize,
+    /// The time of all pauses so far.
+    pub rested: Duration,
+}
+
+impl WalkPace {
+    /// The pause for each account: at most 500 are read in a second.
+    const PAUSE: Duration = Duration::from_millis(2);
+
+    /// The first accounts are read without pauses: they are no load, and may be all.
+    const UNPACED_ACCOUNTS: usize = 1000;
+
+    /// Pauses after a step that has read this many accounts.
+    pub async fn rest(&mut self, administration: &Administration, accounts: usize) {
+        self.accounts += accounts;
+        if self.accounts <= Self::UNPACED_ACCOUNTS || administration.store.address_ttl().is_none() {
+            return tokio::task::yield_now().await;
+        }
+
+        let pause = Self::PAUSE * u32::try_from(accounts).unwrap_or(u32::MAX);
+        administration.clock.sleep(pause).await;
+        self.rested += pause;
     }
 }

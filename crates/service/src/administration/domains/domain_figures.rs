@@ -2,25 +2,34 @@
 //!
 //! A count reads every account, so only small domains can be counted for each request. A request
 //! counts for a moment itself and leaves the rest to the background; until that is done, it gets
-//! the previous figures. Nothing is counted while nobody asks.
+//! the previous figures. Those of large domains are in the store (`kept_figures.rs`).
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use cassmail_mail::{Domain, Moment, UnixTime};
-use cassmail_store::Usage;
+use cassmail_mail::{Domain, Moment};
 use cassmail_store::directory::{AccountState, DomainEntry, Quota};
+use cassmail_store::{ErrorKind, Reason, Usage};
 use cassmail_telemetry::{chain, event};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
-use super::AccountWalk;
+use super::{AccountWalk, WalkPace, is_large};
 use crate::administration::accounts::AccountStatus;
 use crate::administration::accounts::account_status::StatusParts;
-use crate::administration::{AdminResult, Administration};
+use crate::administration::{
+    AdminResult, Administration, AdministrationError, MAX_CONCURRENT_READS,
+};
 use crate::policy::quota::Fullness;
 
 /// How long a request counts itself: half of what a page may take.
 const FOREGROUND_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// After this time the background turns to the next domain, so that a large one holds up no other.
+const BACKGROUND_TURN: Duration = Duration::from_secs(1);
 
 /// Figures are used for this many times as long as their count took, which bounds the load that
 /// reloading a page causes.
@@ -33,7 +42,7 @@ const TTL_PER_COUNT_TIME_AFTER_CHANGE: u32 = 3;
 const MAX_TTL: Duration = Duration::from_hours(1);
 
 /// The result of a count of a domain.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainFigures {
     /// Accounts.
     pub accounts: u64,
@@ -49,8 +58,8 @@ pub struct DomainFigures {
     pub awaiting_import: u64,
     /// Accounts with a password hash of another server.
     pub old_hashes: u64,
-    /// When the count began.
-    pub counted_at: UnixTime,
+    /// When the count began, in seconds since 1970.
+    pub counted_at: u64,
 }
 
 impl DomainFigures {
@@ -79,6 +88,8 @@ struct CacheState {
     waiting: VecDeque<DomainCount>,
     /// The domain that the background counts now; none if it does not run.
     running: Option<Domain>,
+    /// The accounts that were read so far, for each count for which a caller waits.
+    progress: HashMap<Domain, Weak<AtomicU64>>,
 }
 
 /// The figures of a domain, with the times of their count.
@@ -101,6 +112,18 @@ impl FiguresCache {
         state.waiting.retain(|count| exists(&count.walk.domain));
     }
 
+    /// Announces a count for which a caller waits, until the result is dropped.
+    fn begin_progress(&self, domain: &Domain) -> Arc<AtomicU64> {
+        let progress = Arc::default();
+        let mut state = self.0.lock();
+        state.waiting.retain(|count| count.walk.domain != *domain);
+        state.progress.retain(|_, other| other.strong_count() > 0);
+        state
+            .progress
+            .insert(domain.clone(), Arc::downgrade(&progress));
+        progress
+    }
+
     fn needs_count(&self, domain: &Domain, now: Moment) -> bool {
         let state = self.0.lock();
         let is_stale = |known: &KnownFigures| {
@@ -120,7 +143,17 @@ impl FiguresCache {
 impl CacheState {
     fn is_counting(&self, domain: &Domain) -> bool {
         self.running.as_ref() == Some(domain)
+            || self.progress_of(domain).is_some()
             || self.waiting.iter().any(|it| it.walk.domain == *domain)
+    }
+
+    fn progress_of(&self, domain: &Domain) -> Option<u64> {
+        Some(
+            self.progress
+                .get(domain)?
+                .upgrade()?
+                .load(Ordering::Relaxed),
+        )
     }
 
     fn take_next(&mut self) -> Option<DomainCount> {
@@ -160,64 +193,148 @@ impl Administration {
         &self,
         domains: &[DomainEntry],
     ) -> AdminResult<Vec<Option<DomainFigures>>> {
+        let reads: Vec<_> = domains
+            .iter()
+            .map(|domain| self.kept_figures(domain))
+            .collect();
+        let kept: Vec<_> = stream::iter(reads)
+            .buffered(MAX_CONCURRENT_READS)
+            .try_collect()
+            .await?;
+
         let deadline = self.clock.now().after(FOREGROUND_TIMEOUT);
-        for domain in domains {
-            if !self.figures.needs_count(&domain.name, self.clock.now()) {
-                continue;
+        let mut all = Vec::with_capacity(domains.len());
+        for (domain, mut figures) in domains.iter().zip(kept) {
+            let is_due = figures.is_none_or(|kept| kept.are_due(self.clock.wall()));
+            if is_due && self.figures.needs_count(&domain.name, self.clock.now()) {
+                figures = self.count_until(domain, deadline).await?.or(figures);
             }
-            let mut count = DomainCount::new(domain);
-            while !count.walk.is_done() && !self.is_past(deadline) {
-                self.count_some(&mut count).await?;
-            }
-            if count.walk.is_done() {
-                self.remember(&count);
-            } else {
-                self.count_later(count);
-            }
+
+            let in_memory = self
+                .figures
+                .0
+                .lock()
+                .known
+                .get(&domain.name)
+                .map(|known| known.figures);
+            all.push(
+                in_memory
+                    .into_iter()
+                    .chain(figures)
+                    .max_by_key(|figures| figures.counted_at),
+            );
         }
-        let state = self.figures.0.lock();
-        let known = domains.iter().map(|domain| state.known.get(&domain.name));
-        Ok(known
-            .map(|known| known.map(|known| known.figures))
-            .collect())
+        Ok(all)
     }
 
-    /// Counts a domain now, however long it takes.
+    /// Counts a domain; none if the background has to complete that.
+    async fn count_until(
+        &self,
+        domain: &DomainEntry,
+        deadline: Moment,
+    ) -> AdminResult<Option<DomainFigures>> {
+        let mut count = DomainCount::new(domain);
+        while !count.walk.is_done() {
+            if self.is_past(deadline) {
+                self.count_later(count);
+                return Ok(None);
+            }
+            self.count_some(&mut count).await?;
+        }
+
+        self.remember(&count).await;
+        Ok(Some(count.figures))
+    }
+
+    /// Counts a domain now, however long it takes. That replaces a count in the background.
     pub async fn count_domain(&self, domain: &DomainEntry) -> AdminResult<DomainFigures> {
-        self.finish_count(DomainCount::new(domain)).await
-    }
-
-    async fn finish_count(&self, mut count: DomainCount) -> AdminResult<DomainFigures> {
+        let progress = self.figures.begin_progress(&domain.name);
+        let mut count = DomainCount::new(domain);
         while !count.walk.is_done() {
             self.count_some(&mut count).await?;
+            progress.store(count.figures.accounts, Ordering::Relaxed);
             tokio::task::yield_now().await;
         }
-        Ok(self.remember(&count))
+
+        self.remember(&count).await;
+        Ok(count.figures)
     }
 
-    /// Makes one step of a count.
-    async fn count_some(&self, count: &mut DomainCount) -> AdminResult<()> {
+    /// The accounts that [`Self::count_domain`] has read so far; none if it does not run here.
+    pub fn count_progress(&self, domain: &DomainEntry) -> Option<u64> {
+        self.figures.0.lock().progress_of(&domain.name)
+    }
+
+    /// Continues a count for a moment; returns it unless it has ended.
+    async fn take_turn(
+        &self,
+        mut count: DomainCount,
+        pace: &mut WalkPace,
+    ) -> AdminResult<Option<DomainCount>> {
+        let deadline = self.clock.now().after(BACKGROUND_TURN);
+        while !count.walk.is_done() {
+            if self.is_past(deadline) {
+                return Ok(Some(count));
+            }
+            if self
+                .figures
+                .0
+                .lock()
+                .progress_of(&count.walk.domain)
+                .is_some()
+            {
+                return Ok(None);
+            }
+            let accounts = self.count_some(&mut count).await?;
+            pace.rest(self, accounts).await;
+        }
+
+        self.remember(&count).await;
+        Ok(None)
+    }
+
+    /// Makes one step of a count; returns the number of accounts that it has read.
+    async fn count_some(&self, count: &mut DomainCount) -> AdminResult<usize> {
         let begun_at = self.clock.now();
         if count.begun_at.is_none() {
             count.begun_at = Some(begun_at);
-            count.figures.counted_at = self.clock.wall();
+            count.figures.counted_at = self.clock.wall().as_secs();
         }
         let parts = StatusParts {
             usage: true,
             last_login: false,
         };
         let quota = count.quota;
-        let read = |(address, _)| self.read_status(address, quota, parts);
-        for status in count.walk.step(&*self.store, read).await?.iter().flatten() {
+        let read = |(address, id)| async move {
+            match self.store.look_up(id).await? {
+                Some(account) => self
+                    .status_of(address, id, account, quota, parts)
+                    .await
+                    .map(Some),
+                None => Ok(None),
+            }
+        };
+        let statuses = count.walk.step(&*self.store, read).await?;
+
+        for status in statuses.iter().flatten() {
             count.figures.add(status);
         }
         count.figures.aliases = count.walk.counts.aliases;
         count.took += self.clock.now().since(begun_at);
-        Ok(())
+        Ok(statuses.len())
     }
 
-    fn remember(&self, count: &DomainCount) -> DomainFigures {
+    async fn remember(&self, count: &DomainCount) {
         let figures = count.figures;
+        match self.keep_figures(&count.walk.domain, figures).await {
+            Ok(()) if is_large(figures.accounts) => {
+                self.figures.0.lock().known.remove(&count.walk.domain);
+                return;
+            }
+            Ok(()) => {}
+            Err(error) => log_failure(&error.into()),
+        }
+
         let ended_at = self.clock.now();
         let known = KnownFigures {
             figures,
@@ -227,7 +344,6 @@ impl Administration {
         };
         let mut state = self.figures.0.lock();
         state.known.insert(count.walk.domain.clone(), known);
-        figures
     }
 
     /// Leaves a count to the background, which counts one domain at a time.
@@ -243,11 +359,23 @@ impl Administration {
     }
 
     async fn count_waiting(self, mut next: Option<DomainCount>) {
+        let mut pace = WalkPace::default();
         while let Some(count) = next {
-            if let Err(error) = self.finish_count(count).await {
-                tracing::warn!(event = event::STORE_OPERATION_FAILED, error = %chain(&error));
+            let turn = self.take_turn(count, &mut pace).await;
+            let mut state = self.figures.0.lock();
+            match turn {
+                Ok(unfinished) => state.waiting.extend(unfinished),
+                Err(error) => log_failure(&error),
             }
-            next = self.figures.0.lock().take_next();
+            next = state.take_next();
         }
+    }
+}
+
+fn log_failure(error: &AdministrationError) {
+    // A command without a server does not wait for the background.
+    let closing = ErrorKind::Unavailable(Reason::Closing);
+    if !matches!(error, AdministrationError::Store(error) if error.kind() == closing) {
+        tracing::warn!(event = event::STORE_OPERATION_FAILED, error = %chain(error));
     }
 }

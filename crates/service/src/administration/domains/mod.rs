@@ -5,14 +5,16 @@ pub(super) mod cap_ledger;
 mod caps;
 pub(super) mod domain_figures;
 pub(super) mod handovers;
+mod kept_figures;
 mod merge_effects;
 mod mta_sts;
 mod renaming;
 mod survey;
 
-pub use account_walk::AccountWalk;
+pub use account_walk::{AccountWalk, WalkPace};
 pub use caps::{CapsChange, CapsReport};
 pub use domain_figures::DomainFigures;
+pub use kept_figures::{MAX_KEPT_AGE, is_large};
 pub use merge_effects::MergeEffects;
 pub use renaming::RenamedDomain;
 pub use survey::AccountSurvey;
