@@ -243,6 +243,9 @@ impl Attention<'_> {
             survey::forget(self.api, kind, &solved);
             total -= solved.len();
         }
+        if self.survey_age == SurveyAge::Partial {
+            self.add_being_checked();
+        }
         if self.survey_age == SurveyAge::Missing {
             self.add_being_checked();
         } else if first.is_empty() && total > 0 {

@@ -10,6 +10,7 @@ mod cassandra;
 pub(crate) mod dns_findings;
 mod findings;
 pub(crate) mod jobs;
+mod kept_survey;
 pub(crate) mod mail_flow;
 pub(crate) mod node_reports;
 pub(crate) mod survey;

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain, Moment};
-use cassmail_service::administration::domains::{AccountSurvey, AccountWalk};
+use cassmail_service::administration::domains::{AccountSurvey, AccountWalk, WalkPace, is_large};
 use cassmail_store::Usage;
 use cassmail_store::directory::{DomainAccess, DomainEntry};
 
 use super::findings::Finding;
+use super::kept_survey::KeptSurvey;
 use super::{counted, node_reports};
 use crate::api::jobs::{JobOutcome, JobRun};
 use crate::api::status::{AttentionKind as Kind, ServerCounts};
@@ -62,6 +63,10 @@ struct Survey {
     counts: ServerCounts,
     findings: BTreeMap<Kind, BTreeMap<Domain, BTreeSet<Finding>>>,
     cost: usize,
+    /// The number of findings of each kind that the store has not kept.
+    omitted: BTreeMap<Kind, usize>,
+    /// Whether some callers would miss findings, until the background has surveyed.
+    is_partial: bool,
 }
 
 /// How recent the last survey is.
@@ -70,6 +75,8 @@ pub(crate) enum SurveyAge {
     /// It was made for this call.
     Current,
     Earlier,
+    /// An earlier one of which not all findings were kept.
+    Partial,
     /// None has ended since the start, or since the server has become large.
     Missing,
 }
@@ -79,8 +86,12 @@ pub(crate) async fn refresh(api: &Api) -> SurveyAge {
     let status = &api.monitoring.status;
     // A command without a server has no background.
     let max_cost = api.server.as_ref().map(|_| MAX_COST_OF_CALL);
-    if max_cost.is_none() || !status.survey.lock().is_large {
-        match make(api, max_cost).await {
+    let needs_survey = match max_cost {
+        Some(_) => !status.survey.lock().is_large,
+        None => !adopt_kept(api, max_cost).await,
+    };
+    if needs_survey {
+        match make(api, max_cost, &mut WalkPace::default()).await {
             Ok(Some(survey)) => {
                 status.survey.lock().keep(survey, api.now());
                 return SurveyAge::Current;
@@ -93,13 +104,49 @@ pub(crate) async fn refresh(api: &Api) -> SurveyAge {
             Err(problem) => super::log_failure("survey the accounts", Err(problem)),
         }
     }
+
+    if status.survey.lock().last.is_none() {
+        adopt_kept(api, max_cost).await;
+    }
     if is_due(api) {
         status.survey_wanted.notify_one();
     }
-    match status.survey.lock().last {
+    match &status.survey.lock().last {
+        Some(survey) if survey.is_partial => SurveyAge::Partial,
         Some(_) => SurveyAge::Earlier,
         None => SurveyAge::Missing,
     }
+}
+
+/// Takes the kept survey, unless this process has a survey. Returns whether one is kept.
+async fn adopt_kept(api: &Api, max_cost: Option<usize>) -> bool {
+    let kept = read_kept(api, max_cost).await.unwrap_or_else(|problem| {
+        super::log_failure("read the last survey", Err(problem));
+        None
+    });
+    let is_kept = kept.is_some();
+
+    let mut state = api.monitoring.status.survey.lock();
+    state.last = state.last.take().or(kept);
+    is_kept
+}
+
+async fn read_kept(api: &Api, max_cost: Option<usize>) -> ApiResult<Option<Survey>> {
+    let Some(kept) = KeptSurvey::read(api).await? else {
+        return Ok(None);
+    };
+
+    let mut walk = Walk::new(api, max_cost);
+    walk.queue().await?;
+    // A command without a server sees all domains, so the numbers are enough for it.
+    walk.survey.is_partial =
+        !walk.is_affordable() || (api.server.is_some() && !kept.omitted.is_empty());
+    walk.survey.omitted.clone_from(&kept.omitted);
+    walk.survey.counts = kept.counts;
+    for (kind, finding) in kept.findings() {
+        walk.add(kind, finding);
+    }
+    Ok(Some(walk.survey))
 }
 
 /// Whether the rest after the last survey in the background is over.
@@ -135,7 +182,16 @@ pub(super) fn findings(
     let own = all.flatten().filter(|(domain, _)| visible.has(domain));
     let own: Vec<_> = own.map(|(_, findings)| findings).collect();
     let first = own.iter().copied().flatten().take(limit).cloned().collect();
-    (first, own.into_iter().map(BTreeSet::len).sum())
+
+    let omitted = state
+        .last
+        .iter()
+        .filter(|_| *visible == DomainAccess::All)
+        .filter_map(|last| last.omitted.get(&kind).copied());
+    (
+        first,
+        own.into_iter().map(BTreeSet::len).chain(omitted).sum(),
+    )
 }
 
 /// Removes findings that no longer hold, so that the next call checks others.
@@ -157,8 +213,10 @@ pub(super) fn forget(api: &Api, kind: Kind, solved: &[Finding]) {
 /// Makes a survey of any size; returns the time until the next one if nobody asks.
 pub(super) async fn run(api: &Api) -> Duration {
     let begun_at = api.clock.now();
-    let made = make(api, None).await;
-    let took = api.clock.now().since(begun_at);
+    let mut pace = WalkPace::default();
+    let made = make(api, None, &mut pace).await;
+    let took = api.clock.now().since(begun_at).saturating_sub(pace.rested);
+
     let others = node_reports::of_other_nodes(api).await.unwrap_or_default();
     let nodes = u32::try_from(others.len() + 1).unwrap_or(u32::MAX);
     let rest = took.saturating_mul(REST_FACTOR).saturating_mul(nodes);
@@ -198,27 +256,39 @@ impl SurveyState {
 }
 
 /// Makes a survey; none if it would cost more than `max_cost`.
-async fn make(api: &Api, max_cost: Option<usize>) -> ApiResult<Option<Survey>> {
-    let mut walk = Walk {
-        api,
-        max_cost,
-        survey: Survey::default(),
-        trash: None,
-        usage: (!api.is_in_cluster()).then(Usage::default),
-    };
+async fn make(
+    api: &Api,
+    max_cost: Option<usize>,
+    pace: &mut WalkPace,
+) -> ApiResult<Option<Survey>> {
+    let mut walk = Walk::new(api, max_cost);
     walk.survey.counts.counted_at = api.now();
     let mut domains = api.administration.domains().await?;
     domains.retain(|domain| domain.alias_of.is_none());
     walk.spend_serially(domains.len());
     walk.queue().await?;
     for domain in &domains {
-        walk.domain(domain).await?;
+        walk.domain(domain, pace).await?;
     }
+    if !walk.is_affordable() {
+        return Ok(None);
+    }
+
     walk.survey.counts.domains = domains.len() as u64;
     walk.survey.counts.messages = walk.usage.map(|usage| usage.messages);
     walk.survey.counts.bytes = walk.usage.map(|usage| usage.octets);
     walk.survey.counts.trash = walk.trash.map(Into::into);
-    Ok(walk.is_affordable().then_some(walk.survey))
+
+    let kept = KeptSurvey::new(
+        walk.survey.counts,
+        walk.survey
+            .findings
+            .values()
+            .flat_map(BTreeMap::values)
+            .flatten(),
+    );
+    super::log_failure("keep the survey", kept.write(api).await);
+    Ok(Some(walk.survey))
 }
 
 /// A survey in progress. Its steps do nothing once it has become too costly.
@@ -230,7 +300,17 @@ struct Walk<'a> {
     trash: Option<Usage>,
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn new(api: &'a Api, max_cost: Option<usize>) -> Self {
+        Self {
+            api,
+            max_cost,
+            survey: Survey::default(),
+            trash: None,
+            usage: (!api.is_in_cluster()).then(Usage::default),
+        }
+    }
+
     fn is_affordable(&self) -> bool {
         self.max_cost.is_none_or(|max| self.survey.cost <= max)
     }
@@ -269,7 +349,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    async fn domain(&mut self, domain: &DomainEntry) -> ApiResult<()> {
+    async fn domain(&mut self, domain: &DomainEntry, pace: &mut WalkPace) -> ApiResult<()> {
         let (administration, mut walk) = (&self.api.administration, AccountWalk::new(&domain.name));
         if self.is_affordable() && administration.lacks_postmaster(&domain.name).await? {
             self.add(
@@ -277,14 +357,28 @@ impl Walk<'_> {
                 Finding::LacksPostmaster(domain.name.clone()),
             );
         }
+
+        let accounts_before = self.survey.counts.accounts;
         while self.is_affordable() && !walk.is_done() {
             // A trash that reaches this limit makes the survey too costly.
             let limit = self.max_cost.map(|max| max * TRASHED_PER_ACCOUNT);
-            let next = administration.survey_accounts(domain, &mut walk, limit);
-            for (address, found) in next.await? {
+            let next = administration
+                .survey_accounts(domain, &mut walk, limit)
+                .await?;
+            // Without a server, a command waits for this survey.
+            if self.api.server.is_some() {
+                pace.rest(administration, next.len()).await;
+            }
+            for (address, found) in next {
                 self.account(address, found);
             }
-            tokio::task::yield_now().await;
+        }
+
+        // Has the kept figures renewed in the background, so that `domain show` need not count.
+        if self.api.server.is_some() && is_large(self.survey.counts.accounts - accounts_before) {
+            administration
+                .domain_figures(std::slice::from_ref(domain))
+                .await?;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! `/v1/status` and `/v1/attention` with more accounts than a call may read.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::queue::enqueue;
 use crate::status::item;
-use crate::test_api::TestApi;
+use crate::test_api::{FakeStoreControl, TestApi};
 
 const QUOTA: &str = "/v1/domains/here.example/quota";
 
@@ -99,4 +100,41 @@ async fn delayed_mail_of_a_domain_is_gone_when_it_is_cancelled() {
     let cancel = json!({ "action": "cancel", "ids": [id] });
     api.post("/v1/queue/actions", &cancel).await;
     assert!(!own().await.contains("_mail"));
+}
+
+#[tokio::test]
+async fn a_new_node_of_a_large_cluster_shows_the_survey_of_another_one_for_a_day() {
+    let store = Arc::default();
+    let node = |name| {
+        TestApi::with_store_control(FakeStoreControl {
+            node: Some((name, Arc::clone(&store))),
+            ..FakeStoreControl::default()
+        })
+    };
+    let first = node("mx1");
+    first.domain("here.example").await;
+    for number in 0..=10_000 {
+        let address = format!("user{number}@here.example").parse().unwrap();
+        let new = NewAccount {
+            awaits_import: number < 1500,
+            ..NewAccount::new(
+                address,
+                Credentials::without_password(),
+                UnixTime::default(),
+            )
+        };
+        first.store.create_account(new).await.unwrap();
+    }
+    first.worker.survey().await;
+
+    let second = node("mx2");
+    assert_eq!(
+        second.get("/v1/status").await.json()["counts"]["accounts"],
+        10_001
+    );
+    assert_eq!(item(&second, "awaited_imports").await["total"], 1500);
+
+    let late = node("mx3");
+    late.clock.advance(Duration::from_hours(26));
+    assert_eq!(late.get("/v1/status").await.json()["counts"], Value::Null);
 }
