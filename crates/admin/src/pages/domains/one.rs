@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::extract::{Path, Query};
+use cassmail_service::administration::domains::is_large;
 use maud::{Markup, html};
 
 use super::{at, mta_sts, of_cap, read, records, self_service};
@@ -211,13 +212,18 @@ async fn caps_words(user: &PageUser, domain: &DomainInfo) -> Result<Markup, crat
         .filter_map(|(cap, noun)| Some(count((*cap)?, noun)))
         .collect();
     if let Some(total) = caps.octets {
-        let Json(shown) = user.get(&caps::SHOW, [&domain.name], &()).await?;
-        let left = total.saturating_sub(shown.in_use.octets.unwrap_or(total));
-        parts.push(format!(
-            "{} for the quotas of all accounts, of which {} are left",
-            size(total),
-            size(left)
-        ));
+        parts.push(format!("{} for the quotas of all accounts", size(total)));
+
+        // What is left is known only by reading each account.
+        let last = Query(FiguresQuery::default());
+        let Maybe(figures) = user
+            .get(&overviews::OF_DOMAIN, [&domain.name], &last)
+            .await?;
+        if figures.is_some_and(|figures| !is_large(figures.accounts)) {
+            let Json(shown) = user.get(&caps::SHOW, [&domain.name], &()).await?;
+            let left = total.saturating_sub(shown.in_use.octets.unwrap_or(total));
+            parts.push(format!("of which {} are left", size(left)));
+        }
     }
     Ok(html! { (parts.join(", ")) })
 }

@@ -213,6 +213,8 @@ impl Administration {
         let created = self.changed(self.store.create_account(new).await);
         if created.is_ok() {
             turn.commit();
+        } else {
+            turn.commit_as_upper_bound();
         }
         drop(turn);
         match (created, without_logins) {
@@ -299,7 +301,7 @@ impl Administration {
         let mail = self.mail_of(entry.as_ref()).await;
         let missing = || AdministrationError::NoSuchAccount(address.clone());
         let removed = self.changed(self.store.remove_account(address.clone()).await);
-        self.cap_ledger.forget(address.domain()).await;
+        self.cap_ledger.note_removal(address.domain()).await;
         missing_is(removed, missing)
             .map_err(|error| error.advising_to_disable("account", &address))?;
         if let Some(AddressEntry::Account { id, .. }) = entry {

@@ -327,7 +327,7 @@ impl Administration {
         let (address, _) = self.stored_entry(address).await?;
         let missing = || AdministrationError::NoSuchAlias(address.clone());
         let removed = self.changed(self.store.remove_alias(address.clone()).await);
-        self.cap_ledger.forget(address.domain()).await;
+        self.cap_ledger.note_removal(address.domain()).await;
         missing_is(removed, missing)
     }
 }

@@ -4,6 +4,8 @@
 //! The changes of a domain take turns in this process, so one node never exceeds a cap. Other nodes
 //! change it, too. So a count is trusted only for a short time, and only for half of the room that
 //! it has found: near a cap, each change counts again.
+//!
+//! A large domain takes minutes to count. There, a count also admits a little growth for hours.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,10 +15,15 @@ use cassmail_mail::{Domain, Moment};
 use cassmail_store::directory::{Caps, DomainEntry};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
+use super::is_large;
 use crate::administration::AdministrationError;
 
 /// How long a count is trusted.
 const COUNT_TTL: Duration = Duration::from_secs(5);
+
+/// How long the count of a large domain admits changes, and for which part of each cap.
+const LARGE_COUNT_TTL: Duration = Duration::from_hours(6);
+const LARGE_GROWTH_DIVISOR: i128 = 100;
 
 /// The size with which an account without a size limit counts: more than every cap.
 pub(super) const UNLIMITED: i128 = 1 << 64;
@@ -34,6 +41,8 @@ pub(crate) struct Tally {
     counted: CapUse,
     present: CapUse,
     counted_at: Moment,
+    /// Whether `present` may include what was removed, or was not created after all.
+    is_upper_bound: bool,
     /// The caps and the quota for which it was counted.
     entry: DomainEntry,
 }
@@ -91,15 +100,20 @@ impl Tally {
             counted,
             present: counted,
             counted_at: now,
+            is_upper_bound: false,
             entry,
         }
     }
 
     /// Whether it can decide about a change without a new count.
     pub(crate) fn decides(&self, change: CapUse, entry: &DomainEntry, now: Moment) -> bool {
-        if self.entry != *entry || now.since(self.counted_at) >= COUNT_TTL {
+        let age = now.since(self.counted_at);
+        let is_current = age < COUNT_TTL && !self.is_upper_bound;
+        let is_close = age < LARGE_COUNT_TTL && self.is_little_for_large_domain(change);
+        if self.entry != *entry || !(is_current || is_close) {
             return false;
         }
+
         let halfway = |cap: Option<u64>, counted: i128| {
             cap.map(|cap| {
                 u64::try_from(counted.midpoint(cap.into())).map_or(cap, |half| half.min(cap))
@@ -114,7 +128,21 @@ impl Tally {
             caps,
             ..entry.clone()
         };
-        self.present.check(change, &halved).is_ok() || self.present.check(change, entry).is_err()
+        self.present.check(change, &halved).is_ok()
+            || (is_current && self.present.check(change, entry).is_err())
+    }
+
+    fn is_little_for_large_domain(&self, change: CapUse) -> bool {
+        let counted = self.counted;
+        let then = self.present.plus(change);
+        let caps = self.entry.caps;
+        let is_little = |growth: i128, cap: Option<u64>| {
+            cap.is_none_or(|cap| growth <= i128::from(cap) / LARGE_GROWTH_DIVISOR)
+        };
+        u64::try_from(counted.accounts).is_ok_and(is_large)
+            && is_little(then.accounts - counted.accounts, caps.accounts)
+            && is_little(then.aliases - counted.aliases, caps.aliases)
+            && is_little(then.octets - counted.octets, caps.octets)
     }
 
     /// Adds a change, unless it grows past a cap.
@@ -145,6 +173,16 @@ impl CapLedger {
         CapTurn { entry, tally, slot }
     }
 
+    /// Call it after an address was removed: no change is refused before a new count.
+    pub(crate) async fn note_removal(&self, domain: &Domain) {
+        let shared = self.tallies.lock().get(&domain.canonical()).cloned();
+        if let Some(shared) = shared
+            && let Some(tally) = &mut *shared.lock().await
+        {
+            tally.is_upper_bound = true;
+        }
+    }
+
     /// Makes the next change of a domain count again.
     pub(crate) async fn forget(&self, domain: &Domain) {
         let shared = self.tallies.lock().get(&domain.canonical()).cloned();
@@ -155,6 +193,14 @@ impl CapLedger {
 }
 
 impl CapTurn {
+    /// Keeps the tally, although the store may have less than it says.
+    pub(crate) fn commit_as_upper_bound(&mut self) {
+        if let Some(tally) = &mut self.tally {
+            tally.is_upper_bound = true;
+        }
+        self.commit();
+    }
+
     /// Keeps the tally for the next change, since the store has all that it says.
     pub(crate) fn commit(&mut self) {
         if let Some(slot) = &mut self.slot {
@@ -190,5 +236,31 @@ mod tests {
         assert_eq!(created, 4096);
         assert!(counts <= 13, "{counts}");
         assert!(!tally.decides(one, &entry, now.after(COUNT_TTL)));
+    }
+
+    #[test]
+    fn an_old_count_of_a_large_domain_admits_a_hundredth_and_refuses_nothing() {
+        let accounts = |accounts| CapUse {
+            accounts,
+            ..CapUse::default()
+        };
+        let counted_at = Moment::default();
+        let later = counted_at.after(Duration::from_hours(1));
+
+        for (cap, added, decides) in [
+            (200_000, 2000, true),
+            (200_000, 2001, false),
+            (100_010, 6, false),
+            (100_000, 1, false),
+        ] {
+            let mut entry = DomainEntry::new("x.example".parse().unwrap());
+            entry.caps.accounts = Some(cap);
+            let tally = Tally::new(entry.clone(), accounts(100_000), counted_at);
+            assert_eq!(
+                tally.decides(accounts(added), &entry, later),
+                decides,
+                "{cap} {added}"
+            );
+        }
     }
 }

@@ -71,7 +71,9 @@ impl Administration {
                 .await?;
         }
         self.move_account(from.clone(), to.clone()).await?;
-        drop(turns);
+        for mut turn in turns {
+            turn.commit_as_upper_bound();
+        }
         self.retarget_address(&from, &to).await?;
         self.end_foreign_spam_accounts(from.domain(), &to).await
     }
