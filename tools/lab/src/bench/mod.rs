@@ -15,6 +15,7 @@ mod evaluation;
 mod faults;
 mod generator;
 mod hostile;
+mod http;
 mod james;
 mod loads;
 mod machine;

@@ -1,4 +1,4 @@
-//! Writes many accounts to a file for `cassmail account import`.
+//! Names many accounts, and writes them to a file for `cassmail account import`.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -10,6 +10,17 @@ use anyhow::Result;
 /// The hash of no password: sixteen octets of salt, thirty-two of hash.
 const HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA\
     $aGFzaGhhc2hoYXNoaGFzaGhhc2hoYXNoaGFzaGhhc2g";
+
+/// The cheapest password hashes. They stand for the logins that a node remembers: real ones would
+/// take an hour to warm up for all accounts on all nodes.
+pub(super) const CHEAP_LOGINS: &str =
+    "[login]\nmemory = \"8 KiB\"\niterations = 1\nscram = false\n";
+
+/// The value of the generator's `--to` or `--login` for the accounts with these numbers.
+pub(super) fn accounts(numbers: &RangeInclusive<u32>) -> String {
+    let (first, count) = (numbers.start(), numbers.clone().count());
+    format!("user{{n}}@example.org --first {first} --users {count}")
+}
 
 pub(super) fn address(n: u32) -> String {
     format!("user{n}@example.org")

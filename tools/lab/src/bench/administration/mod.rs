@@ -1,7 +1,6 @@
 //! Measures how long an administrator waits in a large store: for an import, a page of each list,
 //! the trace of a message, each web page; and whether deliveries cost more there.
 
-mod http;
 mod web_pages;
 
 use std::time::Duration;
@@ -13,13 +12,13 @@ use xtask::command::{output, say};
 use super::cassmail::{Cassmail, Installation, Ports, RunningServer};
 use super::clock;
 use super::generator::{DELIVERY, Generator, Load};
+use super::http::{self, HttpApi, PageTimes};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::people::{address, write_import};
 use super::place::{Place, free_ports};
 use super::report::{DETAILS, Table, save};
 use super::summary::{self, Figure, Quantity};
-use http::{HttpApi, PageTimes};
 
 const IMPORT: Quantity = Quantity::new("importing the first 10,000 accounts", "s", 2);
 const LIST: Quantity = Quantity::new("slowest list of the API", "ms", 1);
@@ -183,7 +182,7 @@ fn measure(
         &format!("/v1/messages/{}", full.message),
     )?;
     say("web pages");
-    let browser = web_pages::log_in(&api)?;
+    let browser = http::log_in(&api)?;
     Ok(AdministrationResults {
         web_pages: web_pages::time_pages(&browser, &full)?,
         searches: web_pages::time_searches(&browser)?,

@@ -1,33 +1,9 @@
 //! The web pages that are timed, as an administrator of the whole server loads them.
 
-use anyhow::{Context as _, Result};
-use serde_json::json;
+use anyhow::Result;
 
 use super::FullMailbox;
-use super::http::{HttpApi, PageTimes};
-use crate::bench::generator::PASSWORD;
-
-/// Creates an administrator, and opens a session.
-pub(super) fn log_in(api: &HttpApi) -> Result<HttpApi> {
-    api.post(
-        "/v1/administrators",
-        &json!({ "name": "bench", "password": PASSWORD }),
-    )?;
-    let form = format!("name=bench&password={PASSWORD}");
-    let answer = api.exchange(
-        "POST",
-        "/login",
-        ("application/x-www-form-urlencoded", &form),
-    )?;
-    let cookie = answer
-        .lines()
-        .find_map(|line| line.strip_prefix("set-cookie: "));
-    let cookie = cookie.and_then(|cookie| cookie.split(';').next());
-    Ok(HttpApi {
-        port: api.port,
-        login: format!("Cookie: {}", cookie.context("the login gave no cookie")?),
-    })
-}
+use crate::bench::http::{HttpApi, PageTimes};
 
 pub(super) fn time_pages(browser: &HttpApi, full: &FullMailbox) -> Result<Vec<PageTimes>> {
     let FullMailbox { address, message } = full;

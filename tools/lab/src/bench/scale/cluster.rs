@@ -1,6 +1,5 @@
 //! The cluster of an experiment: Cassandra, one cassmail node for each of its nodes, and accounts.
 
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,7 +8,7 @@ use xtask::command::{output, say};
 use crate::bench::cassmail::RunningServer;
 use crate::bench::cluster::{Nodes, Overrides, Ring, Site};
 use crate::bench::generator::{Generator, MeasuredPort, PASSWORD};
-use crate::bench::people::{address, write_passwords};
+use crate::bench::people::{CHEAP_LOGINS, address, write_passwords};
 use crate::bench::place::Place;
 
 /// As in the manual, so that its commands apply word for word.
@@ -17,10 +16,6 @@ pub(super) const KEYSPACE: &str = "cassmail";
 
 /// Time limit for a single load or check.
 pub(super) const RUN_TIMEOUT: Duration = Duration::from_mins(30);
-
-/// The cheapest password hashes. They stand for the logins that a node remembers: real ones would
-/// take an hour to warm up for all accounts on all nodes.
-const CHEAP_LOGINS: &str = "[login]\nmemory = \"8 KiB\"\niterations = 1\nscram = false\n";
 
 /// What a cluster consists of.
 #[derive(Debug, Clone, Copy)]
@@ -109,10 +104,4 @@ fn site<'a>(ring: &'a Ring, centers: &'a [&'a str]) -> Site<'a> {
         users: 1,
         smarthost: None,
     }
-}
-
-/// The value of the generator's `--to` or `--login` for the accounts with these numbers.
-pub(super) fn accounts(numbers: &RangeInclusive<u32>) -> String {
-    let (first, count) = (numbers.start(), numbers.clone().count());
-    format!("user{{n}}@example.org --first {first} --users {count}")
 }

@@ -8,8 +8,9 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::cluster::{Cluster, RUN_TIMEOUT, accounts};
+use super::cluster::{Cluster, RUN_TIMEOUT};
 use crate::bench::generator::{BROKEN, Load, MeasuredPort, RunningLoad};
+use crate::bench::people::accounts;
 use crate::bench::place::Place;
 
 /// The findings that are errors even if mail arrives during the check. Such mail is not in the

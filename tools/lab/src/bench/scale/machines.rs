@@ -9,11 +9,12 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use xtask::command::say;
 
-use super::cluster::{Cluster, Plan, RUN_TIMEOUT, accounts};
+use super::cluster::{Cluster, Plan, RUN_TIMEOUT};
 use super::control_group::{ControlGroup, Hierarchy};
 use super::usage::{MachineUsage, Usage};
 use super::{Experiment, Shape};
 use crate::bench::generator::{Load, RunningLoad};
+use crate::bench::people::accounts;
 use crate::bench::place::Place;
 use crate::bench::process::set_timer_slack;
 

@@ -8,11 +8,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xtask::command::say;
 
-use super::cluster::{Cluster, RUN_TIMEOUT, accounts};
+use super::cluster::{Cluster, RUN_TIMEOUT};
 use super::control_group::Hierarchy;
 use super::machines::{Machines, Work};
 use super::usage::{Traffic, Usage};
 use super::{Experiment, Shape};
+use crate::bench::people::accounts;
 use crate::bench::place::Place;
 
 /// The results of one shape.

@@ -1,10 +1,11 @@
 //! Times requests to the admin port.
 
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result, bail};
 use cassmail_testbed::{Wire, http_request};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::bench::clock;
+use crate::bench::generator::PASSWORD;
 use crate::bench::report::median;
 
 /// How often each page is requested.
@@ -81,4 +82,26 @@ impl PageTimes {
     pub(super) fn slowest(&self) -> f64 {
         self.times.iter().copied().fold(0.0, f64::max)
     }
+}
+
+/// Creates an administrator, and opens a session.
+pub(super) fn log_in(api: &HttpApi) -> Result<HttpApi> {
+    api.post(
+        "/v1/administrators",
+        &json!({ "name": "bench", "password": PASSWORD }),
+    )?;
+    let form = format!("name=bench&password={PASSWORD}");
+    let answer = api.exchange(
+        "POST",
+        "/login",
+        ("application/x-www-form-urlencoded", &form),
+    )?;
+    let cookie = answer
+        .lines()
+        .find_map(|line| line.strip_prefix("set-cookie: "));
+    let cookie = cookie.and_then(|cookie| cookie.split(';').next());
+    Ok(HttpApi {
+        port: api.port,
+        login: format!("Cookie: {}", cookie.context("the login gave no cookie")?),
+    })
 }
