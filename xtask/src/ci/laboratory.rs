@@ -25,7 +25,9 @@ pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {
     for name in BENCHMARKS {
         runner.run(bench(name)?)?;
     }
-    runner.run(bench("crash")?.with_extra_time())?;
+    for name in ["crash", "mailboxes"] {
+        runner.run(bench(name)?.with_extra_time())?;
+    }
     Ok(())
 }
 

@@ -120,6 +120,8 @@ pub(super) struct Site<'a> {
 pub(super) struct Overrides<'a> {
     /// Replicas in each data center; none for one on each of its nodes.
     pub(super) replicas: Option<u32>,
+    /// The port of the admin pages, for a single server.
+    pub(super) admin_port: Option<u16>,
     /// Sections for the end of the configuration.
     pub(super) more: &'a str,
 }
@@ -239,7 +241,7 @@ impl Server {
         // To measure the cost of syncing the commit log, some clusters run without it.
         let more = format!(
             "{}user = \"{}\"\npassword_file = \"{}\"\nallow_periodic_commit_log = true\n{}{}",
-            configured(&nodes, site.keyspace, center, overrides.replicas, readings),
+            configured(&nodes, site.keyspace, center, overrides, readings),
             cassandra::ROLE,
             site.ring.password.path().display(),
             smarthost.unwrap_or_default(),
@@ -268,7 +270,7 @@ fn configured(
     nodes: &[Node],
     keyspace: &str,
     center: &str,
-    replicas: Option<u32>,
+    overrides: Overrides,
     readings: u16,
 ) -> String {
     let near = nodes.iter().filter(|node| node.center == center);
@@ -277,10 +279,15 @@ fn configured(
     for node in nodes {
         *sizes.entry(&node.center).or_default() += 1;
     }
-    let of_center = |(center, size)| format!("{center} = {}", replicas.unwrap_or(size));
+    let of_center = |(center, size)| format!("{center} = {}", overrides.replicas.unwrap_or(size));
     let replicas: Vec<String> = sizes.into_iter().map(of_center).collect();
+    let admin = overrides
+        .admin_port
+        .map(|port| format!("listen_in_clear = [\"127.0.0.1:{port}\"]\n"))
+        .unwrap_or_default();
     format!(
-        "[admin]\nmetrics_listen = \"127.0.0.1:{readings}\"\n[store]\nkind = \"cassandra\"\n\
+        "[admin]\nmetrics_listen = \"127.0.0.1:{readings}\"\n{admin}\
+         [store]\nkind = \"cassandra\"\n\
          [store.cassandra]\ncontact_points = [{}]\nlocal_datacenter = \"{center}\"\n\
          keyspace = \"{keyspace}\"\nreplication = {{ {} }}\n",
         points.join(", "),
@@ -304,7 +311,7 @@ fn value_of(metrics: &str, name: &str) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{configured, value_of};
+    use super::{Overrides, configured, value_of};
     use crate::cassandra::Node;
 
     fn node(last: u8, center: &str) -> Node {
@@ -320,7 +327,7 @@ mod tests {
     #[test]
     fn a_server_speaks_to_its_own_data_center_and_all_have_replicas() {
         let nodes = [node(1, "dc1"), node(2, "dc1"), node(3, "dc2")];
-        let lines = configured(&nodes, "bench", "dc1", None, 9);
+        let lines = configured(&nodes, "bench", "dc1", Overrides::default(), 9);
         for line in [
             "contact_points = [\"127.0.5.1:9042\", \"127.0.5.2:9042\"]",
             "local_datacenter = \"dc1\"",

@@ -63,6 +63,7 @@ impl Contestant {
         for centers in site.centers.chunks(1) {
             let overrides = Overrides {
                 replicas: None,
+                admin_port: None,
                 more: &extra_config()?,
             };
             nodes.extend(&place, Site { centers, ..site }, overrides)?;

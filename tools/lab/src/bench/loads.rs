@@ -37,9 +37,14 @@ pub(super) struct Cost {
 }
 
 impl Loads<'_> {
-    /// Delivers mails of 10 KiB over 32 connections, unless `words` say otherwise.
+    /// Delivers mails of 10 KiB over 32 connections.
     pub(super) fn deliver(self, users: &str, words: &str) -> Result<Cost> {
-        let words = format!("--to {users} --size 10KiB --connections 32 {words}");
+        self.deliver_with(users, &format!("--size 10KiB --connections 32 {words}"))
+    }
+
+    /// Delivers mails with no other options of the generator than `words`.
+    pub(super) fn deliver_with(self, users: &str, words: &str) -> Result<Cost> {
+        let words = format!("--to {users} {words}");
         let measured_ports = self.measured_ports(|service| service.target.smtp);
         self.cost_of(&words, |words| {
             self.generator.deliver(&measured_ports, words, RUN_TIMEOUT)

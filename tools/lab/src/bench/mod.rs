@@ -19,6 +19,7 @@ mod http;
 mod james;
 mod loads;
 mod machine;
+mod mailboxes;
 mod measure;
 mod moving;
 mod options;
@@ -103,7 +104,11 @@ enum Benchmark {
     },
     /// The experiment of Apache James on two data centers; some twenty minutes.
     James,
-    /// Eight settings of Cassandra, and the number of mailboxes; up to ninety minutes.
+    /// A provider's load and commands at 10 000 and a million mailboxes; some ninety minutes.
+    ///
+    /// Needs 10 GB of memory, and three nets from --net on.
+    Mailboxes,
+    /// Eight settings of Cassandra; up to ninety minutes.
     ///
     /// Needs 16 GB of memory, and ten nets from --net on.
     ///
@@ -150,6 +155,7 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
         Benchmark::Soak { messages } => soak::run(options, messages),
         Benchmark::Tombstones { days, mails_a_day } => tombstones::run(options, days, mails_a_day),
         Benchmark::James => james::run(options),
+        Benchmark::Mailboxes => mailboxes::run(options),
         Benchmark::Tuning => tuning::run(options),
         Benchmark::Space => space::run(options),
         Benchmark::Scale { parts, c1 } => scale::run(options, &parts, c1),

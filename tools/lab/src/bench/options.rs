@@ -31,13 +31,13 @@ pub(super) struct Options {
     /// Measure this cassmail, and build only the load generator.
     #[arg(long, global = true, value_name = "FILE", value_parser = existing_file)]
     pub(super) program: Option<PathBuf>,
-    /// Another cassmail, which gets the same loads in turns (embedded, cassandra, distance).
+    /// Another cassmail for the same loads, in turns (embedded, cassandra, distance, mailboxes).
     #[arg(long, global = true, value_name = "FILE", value_parser = existing_file)]
     pub(super) beside: Option<PathBuf>,
     /// How often each load is measured (embedded, outbound, cassandra, distance, crash).
     #[arg(long, global = true, value_parser = value_parser!(u32).range(1..))]
     pub(super) rounds: Option<u32>,
-    /// The number of accounts (embedded restart).
+    /// The number of accounts (embedded restart, mailboxes).
     #[arg(long, global = true)]
     pub(super) accounts: Option<u32>,
     /// Do a small part of the work with a debug build, to try a benchmark.

@@ -50,6 +50,7 @@ impl Cluster {
         let centers: Vec<&str> = (0..plan.nodes).map(|_| "dc1").collect();
         let overrides = Overrides {
             replicas: Some(plan.replicas),
+            admin_port: None,
             more: CHEAP_LOGINS,
         };
         let nodes = Nodes::install_with(place, site(&ring, &centers), overrides)?;
@@ -71,6 +72,7 @@ impl Cluster {
     pub(super) fn add_server(&mut self, place: &Place, center: &str) -> Result<()> {
         let overrides = Overrides {
             replicas: None,
+            admin_port: None,
             more: CHEAP_LOGINS,
         };
         self.nodes

@@ -1,7 +1,6 @@
 //! A Cassandra cluster with the settings of one variant, its cassmail server, and their loads.
 
 use anyhow::Result;
-use xtask::command::output;
 
 use super::figures::Figures;
 use super::variant::Variant;
@@ -9,7 +8,6 @@ use crate::bench::cassmail::RunningServer;
 use crate::bench::cluster::{Nodes, Ring, Site};
 use crate::bench::generator::Generator;
 use crate::bench::loads::Loads;
-use crate::bench::people::write_import;
 use crate::bench::place::Place;
 
 /// The accounts that receive mail, and others that are polled.
@@ -59,19 +57,9 @@ impl VariantCluster {
         Ok(cluster)
     }
 
-    /// Adds accounts until there are `count`.
-    pub(super) fn add_accounts(&self, place: &Place, count: u32) -> Result<()> {
-        let file = write_import(place.path(), USER_COUNT + 1..=count)?;
-        output(self.nodes.command(0, &["account", "import", &file])?).map(drop)
-    }
-
     /// Delivers to five mailboxes. `extent` are options of the generator: `--duration 2s`.
     pub(super) fn deliver(&self, extent: &str) -> Result<Figures> {
-        self.deliver_to(RECIPIENTS, extent)
-    }
-
-    pub(super) fn deliver_to(&self, users: &str, extent: &str) -> Result<Figures> {
-        let cost = self.loads().deliver(users, extent)?;
+        let cost = self.loads().deliver(RECIPIENTS, extent)?;
         Ok(Figures::of(&cost, "mails", "mail"))
     }
 

@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result};
 use xtask::command::say;
 
 use super::cluster::VariantCluster;
-use super::figures::{Figures, Turns};
-use super::variant::{ALL, RECOMMENDED, in_turn};
+use super::figures::Turns;
+use super::variant::{ALL, in_turn};
 use crate::bench::place::Place;
 
 /// The length of a turn of a variant.
@@ -25,9 +25,6 @@ pub(super) struct TuningWorkload {
     pub(super) warm_up_polls: u32,
     /// The turns of each variant in a round.
     pub(super) turns: usize,
-    /// The numbers of mailboxes that are compared, ascending, and the seconds of a turn of theirs.
-    pub(super) mailboxes: [u32; 3],
-    pub(super) mailbox_seconds: u32,
 }
 
 /// The options of all measurements.
@@ -68,22 +65,6 @@ impl Bench {
             clusters.reverse();
         }
         Ok(turns)
-    }
-
-    /// Measures deliveries to each number of mailboxes in turn, on one cluster; returns that number
-    /// with the figures of each load.
-    pub(super) fn vary_mailboxes(self, place: &Place) -> Result<Vec<(u32, Figures)>> {
-        let counts = self.workload.mailboxes;
-        let cluster = VariantCluster::start(place, self.net, &RECOMMENDED)?;
-        cluster.add_accounts(place, counts[2])?;
-        self.warm_up(&cluster)?;
-        let duration = format!("--duration {}s", self.workload.mailbox_seconds);
-        let turns = (0..self.workload.rounds).flat_map(|round| in_turn(counts, round));
-        let deliver = |(seed, count): (u32, u32)| {
-            let to = format!("user{{n}}@example.org --users {count} --pick random --seed {seed}");
-            Ok((count, cluster.deliver_to(&to, &duration)?))
-        };
-        (1..).zip(turns).map(deliver).collect()
     }
 
     fn warm_up(self, cluster: &VariantCluster) -> Result<()> {

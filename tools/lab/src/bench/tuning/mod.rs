@@ -1,5 +1,5 @@
 //! Measures for the design of cassmail: which settings of Cassandra matter under a load that mostly
-//! writes, and how cost grows with mailboxes.
+//! writes.
 
 mod cluster;
 mod figures;
@@ -13,12 +13,9 @@ use super::evaluation::Section;
 use super::options::Options;
 use super::place::Place;
 use super::results::Results;
-use figures::{Figures, Turns};
+use figures::Turns;
 use measure::{Bench, TuningWorkload};
 use variant::{ALL, ROUNDS};
-
-/// The name of the result for all numbers of mailboxes.
-const MAILBOXES: &str = "mailboxes";
 
 /// Sized to take at most 90 minutes on two processors.
 const WHOLE: TuningWorkload = TuningWorkload {
@@ -26,16 +23,12 @@ const WHOLE: TuningWorkload = TuningWorkload {
     warm_up_mails: 40_000,
     warm_up_polls: 6_000,
     turns: 10,
-    mailboxes: [10, 1_000, 100_000],
-    mailbox_seconds: 20,
 };
 const QUICK: TuningWorkload = TuningWorkload {
     rounds: 1,
     warm_up_mails: 100,
     warm_up_polls: 20,
     turns: 1,
-    mailboxes: [10, 100, 1_000],
-    mailbox_seconds: 2,
 };
 
 /// Measures what has no result yet, as long as there is time, and prints the tables.
@@ -54,13 +47,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
             })?;
         }
     }
-    if !results.has(MAILBOXES) {
-        results.measure(MAILBOXES, || {
-            place.in_new_folder(|it| bench.vary_mailboxes(it))
-        })?;
-    }
-    let sections = [settings(&results), mailboxes(&results, bench)];
-    for section in sections.iter().flatten() {
+    if let Some(section) = settings(&results) {
         section.publish(options, &place)?;
     }
     results.judge()
@@ -80,16 +67,5 @@ fn settings(results: &Results) -> Option<Section> {
         plots: Vec::new(),
         text: format!("{}\n{}", table.text(), results.conditions()),
         is_complete: rounds.len() == ROUNDS,
-    })
-}
-
-fn mailboxes(results: &Results, bench: Bench) -> Option<Section> {
-    let loads: Vec<(u32, Figures)> = results.get(MAILBOXES)?;
-    let table = tables::mailboxes(bench.workload.mailboxes, &loads);
-    Some(Section {
-        name: "mailboxes",
-        plots: Vec::new(),
-        text: format!("{}\n{}", table.text(), results.conditions()),
-        is_complete: true,
     })
 }

@@ -1,4 +1,4 @@
-//! The tables of settings and of mailboxes.
+//! The table of settings.
 
 use super::figures::{Figures, Turns};
 use crate::bench::report::Table;
@@ -43,27 +43,6 @@ pub(super) fn settings(names: &[&str], rounds: &[Vec<Turns>]) -> Table {
     table
 }
 
-/// The cost of a mail for each of these numbers of mailboxes.
-pub(super) fn mailboxes(counts: [u32; 3], loads: &[(u32, Figures)]) -> Table {
-    let mut table = Table::new(&[
-        "mailboxes",
-        "CPU ms per mail, cassmail",
-        "CPU ms per mail, Cassandra",
-        "requests per mail",
-    ]);
-    for count in counts {
-        let own = || loads.iter().filter(|it| it.0 == count).map(|it| &it.1);
-        let cell = |figure: fn(&Figures) -> f64| Spread::of(own().map(figure)).cell(2);
-        table.row(vec![
-            count.to_string(),
-            cell(|it| it.cassmail_cpu_ms),
-            cell(|it| it.cassandra_cpu_ms),
-            cell(|it| it.requests),
-        ]);
-    }
-    table
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,13 +65,5 @@ mod tests {
         let table = settings(&["as recommended", "cheaper"], &rounds).text();
         let row = table.lines().nth(3).unwrap();
         assert_eq!(row.matches("| 0.75 (0.75 to 0.75) ").count(), 2, "{table}");
-    }
-
-    #[test]
-    fn loads_in_turns_are_sorted_by_their_mailboxes() {
-        let loads = [(10, 1.0), (20, 5.0), (10, 3.0), (10, 2.0)].map(|it| (it.0, cost(it.1)));
-        let table = mailboxes([10, 20, 30], &loads).text();
-        let row = table.lines().nth(2).unwrap();
-        assert!(row.contains("| 2.00 (1.00 to 3.00) "), "{table}");
     }
 }
