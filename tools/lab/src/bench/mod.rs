@@ -122,8 +122,8 @@ enum Benchmark {
     ///
     /// Results are saved in target/bench-scale.json, and the next run continues.
     Scale {
-        /// Measure these again: 1/1 2/1 3/1 6/1 3/3 6/3 (machines/replicas), 3/separate
-        /// 6/separate (a cluster for each machine), failure, growth (needs no root).
+        /// Measure these again: 3/1 6/1 3/3 6/3 (machines/replicas; six need 16 GB of memory),
+        /// failure, growth (needs no root).
         #[arg(verbatim_doc_comment)]
         #[arg(value_parser = |word: &str| scale::Part::parse(word).ok_or("no such part"))]
         parts: Vec<scale::Part>,

@@ -12,7 +12,7 @@ use xtask::command::say;
 use super::cluster::{Cluster, Plan, RUN_TIMEOUT};
 use super::control_group::{ControlGroup, Hierarchy};
 use super::usage::{MachineUsage, Usage};
-use super::{Experiment, Shape};
+use super::{Experiment, Shape, Topology};
 use crate::bench::generator::{Load, RunningLoad};
 use crate::bench::people::accounts;
 use crate::bench::place::Place;
@@ -62,10 +62,15 @@ impl Machines {
         shape: Shape,
         accounts: u32,
     ) -> Result<Self> {
+        // A control runs next to its cluster.
+        let is_control = shape.topology == Topology::Separate;
+        let first_net = experiment.net + u8::from(is_control);
+        let first_group = 1 + usize::from(u8::from(is_control) * shape.machines);
+
         let places = (1..shape.clusters()).map(|_| place.another());
         let places: Vec<Place> = places.collect::<Result<_>>()?;
         let (mut clusters, mut ring) = (Vec::new(), Vec::new());
-        for (place, net) in [place].into_iter().chain(&places).zip(experiment.net..) {
+        for (place, net) in [place].into_iter().chain(&places).zip(first_net..) {
             let plan = Plan {
                 net,
                 nodes: (shape.machines / shape.clusters()).into(),
@@ -80,7 +85,7 @@ impl Machines {
         for process in &ring {
             set_timer_slack(*process, TIMER_SLACK)?;
         }
-        let groups = (1..=ring.len()).map(|number| hierarchy.create(number));
+        let groups = (first_group..first_group + ring.len()).map(|number| hierarchy.create(number));
         Ok(Self {
             groups: groups.collect::<Result<_>>()?,
             clusters,
@@ -120,6 +125,17 @@ impl Machines {
         mailboxes: &RangeInclusive<u32>,
         seconds: u32,
     ) -> Result<Vec<Load>> {
+        self.run_on(&self.clusters, work, mailboxes, seconds)
+    }
+
+    /// Like [`Self::run`], while only these of the clusters get a load.
+    pub(super) fn run_on(
+        &self,
+        clusters: &[Cluster],
+        work: Work,
+        mailboxes: &RangeInclusive<u32>,
+        seconds: u32,
+    ) -> Result<Vec<Load>> {
         self.loads.set(self.loads.get() + 1);
         let words = format!(
             "{} --pick random --seed {} --duration {seconds}s --connections {} --allow-errors",
@@ -143,7 +159,7 @@ impl Machines {
             ensure!(load.number("succeeded") > 0, "nothing succeeded: {errors}");
             Ok(load)
         };
-        let running: Vec<_> = self.clusters.iter().map(start).collect::<Result<_>>()?;
+        let running: Vec<_> = clusters.iter().map(start).collect::<Result<_>>()?;
         running.into_iter().map(finish).collect()
     }
 

@@ -38,15 +38,11 @@ enum Topology {
     Separate,
 }
 
-const SHAPES: [Shape; 8] = [
-    Shape::new(1, 1),
-    Shape::new(2, 1),
+const SHAPES: [Shape; 4] = [
     Shape::new(3, 1),
     Shape::new(6, 1),
     Shape::new(3, 3),
     Shape::new(6, 3),
-    Shape::separate(3),
-    Shape::separate(6),
 ];
 
 /// A measurement with a cluster and a result of its own.
@@ -72,8 +68,9 @@ struct ScaleWorkload {
     idle_checks: u32,
     /// Load that is not measured, right before the load that is.
     lead_in_seconds: u32,
-    rounds: u32,
-    round_seconds: u32,
+    /// The turns of a cluster and its control, and the length of each load in a turn.
+    turns: u32,
+    turn_seconds: u32,
     /// The time before the kill; twice as much follows it.
     failure_seconds: u32,
     /// Mails per second while the cluster grows.
@@ -89,8 +86,8 @@ const WHOLE: ScaleWorkload = ScaleWorkload {
     warm_up_seconds: 30,
     idle_checks: 45,
     lead_in_seconds: 10,
-    rounds: 3,
-    round_seconds: 20,
+    turns: 8,
+    turn_seconds: 5,
     failure_seconds: 60,
     growth_rate: 20,
     // Cassandra's default.
@@ -104,8 +101,8 @@ const QUICK: ScaleWorkload = ScaleWorkload {
     warm_up_seconds: 2,
     idle_checks: 1,
     lead_in_seconds: 2,
-    rounds: 1,
-    round_seconds: 3,
+    turns: 1,
+    turn_seconds: 3,
     failure_seconds: 8,
     growth_rate: 3,
     ring_delay_ms: 10_000,
@@ -146,16 +143,7 @@ impl Shape {
     }
 
     fn name(self) -> String {
-        format!("{}/{}", self.machines, self.topology.name())
-    }
-}
-
-impl Topology {
-    fn name(self) -> String {
-        match self {
-            Self::Cluster { replicas } => replicas.to_string(),
-            Self::Separate => "separate".to_owned(),
-        }
+        format!("{}/{}", self.machines, self.replicas())
     }
 }
 
@@ -251,8 +239,6 @@ mod tests {
     #[test]
     fn a_part_is_named_by_its_machines_and_replicas() {
         assert_eq!(Part::parse("6/3"), Some(Part::Throughput(Shape::new(6, 3))));
-        let control = Part::Throughput(Shape::separate(3));
-        assert_eq!(Part::parse("3/separate"), Some(control));
         assert_eq!(Part::parse("growth"), Some(Part::Growth));
         assert_eq!(Part::parse("1/3"), None);
     }

@@ -1,10 +1,10 @@
 //! The tables and plots of throughput and cost against the number of machines.
 
+use super::Shape;
 use super::control_group::PROCESSORS;
 use super::machines::Work;
-use super::throughput::{Round, Throughput};
+use super::throughput::{Round, Throughput, Turn};
 use super::usage::{MachineUsage, Usage};
-use super::{Shape, Topology};
 use crate::bench::evaluation::Section;
 use crate::bench::report::{DETAILS, Table};
 use crate::bench::spread::Spread;
@@ -13,19 +13,13 @@ use crate::plot::{Axis, Plot, Point, Series, Style};
 /// The clusters that were measured, each kind of replication from its fewest machines on.
 pub(super) struct Clusters(pub(super) Vec<(Shape, Throughput)>);
 
-const SERIES: [(Topology, &str); 3] = [
-    (Topology::Cluster { replicas: 1 }, "one replica"),
-    (Topology::Cluster { replicas: 3 }, "three replicas"),
-    (Topology::Separate, "separate machines, as a control"),
-];
-
 /// Maximum share by which a separate machine may be faster or slower than the single one. Beyond
-/// it, the drift of the computer hides what a cluster loses.
+/// it, the machines disturb each other too much to stand for real ones.
 const MAX_CONTROL_DEVIATION: f64 = 0.1;
 
 const FAILED_CONTROL: &str = "\
 **The control has failed:** the throughput of separate machines is not in proportion to their
-number. These figures do not show how a cluster scales, so its factors and plots are left out.
+number. So there is no plot against the number of machines.
 
 ";
 
@@ -79,7 +73,24 @@ fn throttled(round: &Round) -> impl Iterator<Item = f64> {
 }
 
 fn spread(result: &Throughput, work: Work, figure: fn(&Round) -> f64) -> Spread {
-    Spread::of(result.rounds(work).iter().map(figure))
+    Spread::of(result.turns(work).iter().map(|turn| figure(&turn.cluster)))
+}
+
+/// Chooses one of the loads of a turn.
+type Side = fn(&Turn) -> &Round;
+
+const CLUSTER: Side = |turn| &turn.cluster;
+const CONTROL: Side = |turn| &turn.control;
+const SINGLE: Side = |turn| &turn.single;
+
+/// The throughput of one side, divided by that of another in the same turn.
+fn ratio(result: &Throughput, work: Work, side: Side, base: Side) -> Spread {
+    Spread::of(
+        result
+            .turns(work)
+            .iter()
+            .map(|turn| side(turn).rate() / base(turn).rate()),
+    )
 }
 
 impl Clusters {
@@ -95,9 +106,9 @@ impl Clusters {
         };
         let [mails, polls] = [Work::Mails, Work::Polls].map(|it| self.costs(it, &COSTS).text());
         let main = self.costs(Work::Mails, &COSTS[..MAIN_COSTS]).text();
-        let mut costs = Section {
+        let costs = Section {
             name: "nodes",
-            plots: vec![("scale-cost", self.cost_plot())],
+            plots: Vec::new(),
             text: format!(
                 "{main}\n{conditions}{DETAILS}For each mail:\n\n{mails}\nFor each poll:\n\n{polls}"
             ),
@@ -107,58 +118,45 @@ impl Clusters {
         if self.has_failed_control() {
             throughput.text.insert_str(0, FAILED_CONTROL);
             throughput.plots.clear();
-            costs.plots.clear();
         }
         [throughput, costs]
     }
 
     /// Whether the throughput of separate machines is out of proportion to that of a single one.
     fn has_failed_control(&self) -> bool {
-        let Some((_, single)) = self.0.iter().find(|(shape, _)| shape.machines == 1) else {
-            return false;
-        };
-
-        let mut controls = self
-            .0
-            .iter()
-            .filter(|(shape, _)| shape.topology == Topology::Separate);
-        controls.any(|(shape, result)| {
+        self.0.iter().any(|(shape, result)| {
             [Work::Mails, Work::Polls].into_iter().any(|work| {
-                let expected = spread(single, work, Round::rate).median * f64::from(shape.machines);
-                let measured = spread(result, work, Round::rate).median;
-                (measured / expected - 1.0).abs() > MAX_CONTROL_DEVIATION
+                let machines = ratio(result, work, CONTROL, SINGLE).median;
+                (machines / f64::from(shape.machines) - 1.0).abs() > MAX_CONTROL_DEVIATION
             })
         })
     }
 
     fn throughput(&self) -> Table {
         let mut table = Table::new(&[
-            "machines",
-            "replicas",
-            "mails/s",
-            "times",
-            "polls/s",
-            "times",
+            "machines/replicas",
+            "load",
+            "per second",
+            "cluster / control",
+            "control / single",
             "failed",
-            "quota used when idle, %",
         ]);
         for (shape, result) in &self.0 {
-            let mut row = vec![shape.machines.to_string(), shape.topology.name()];
-            let smallest = self.0.iter().find(|it| it.0.replicas() == shape.replicas());
-            for work in [Work::Mails, Work::Polls] {
-                let rate = spread(result, work, Round::rate);
-                let base = smallest.map_or(rate, |it| spread(&it.1, work, Round::rate));
-                let times = if shape.topology != Topology::Separate && self.has_failed_control() {
-                    String::new()
-                } else {
-                    format!("{:.2}", rate.median / base.median)
-                };
-                row.extend([rate.cell(0), times]);
+            for (work, name) in [(Work::Mails, "mails"), (Work::Polls, "polls")] {
+                let failed: f64 = result
+                    .turns(work)
+                    .iter()
+                    .map(|turn| turn.cluster.failed)
+                    .sum();
+                table.row(vec![
+                    shape.name(),
+                    name.to_owned(),
+                    format!("{:.0}", spread(result, work, Round::rate).median),
+                    ratio(result, work, CLUSTER, CONTROL).cell(2),
+                    ratio(result, work, CONTROL, SINGLE).cell(2),
+                    failed.to_string(),
+                ]);
             }
-            let rounds = result.mails.iter().chain(&result.polls);
-            row.push(rounds.map(|it| it.failed).sum::<f64>().to_string());
-            row.push(format!("{:.0}", quota_used(&result.idle)));
-            table.row(row);
         }
         table
     }
@@ -176,47 +174,41 @@ impl Clusters {
         table
     }
 
-    /// A series for each topology.
-    fn series(&self, work: Work, figure: fn(&Round) -> f64) -> Vec<Series> {
-        let point = |it: &(Shape, Throughput)| spread(&it.1, work, figure).at(it.0.machines.into());
-        let series = |(topology, name): (Topology, &str)| {
-            let clusters = self.0.iter().filter(|it| it.0.topology == topology);
-            Series {
-                name: name.to_owned(),
-                style: Style::Markers,
-                points: clusters.map(point).collect(),
-            }
-        };
-        SERIES.map(series).into()
-    }
-
     fn throughput_plot(&self, work: Work, what: &str) -> Plot {
-        let mut series = self.series(work, Round::rate);
-        if let [first, .., last] = series[0].points[..] {
-            series.push(Series {
-                name: "one replica, in proportion to the machines".into(),
-                style: Style::Reference,
-                points: vec![
-                    Point::new(0.0, 0.0),
-                    Point::new(last.x, first.y / first.x * last.x),
-                ],
-            });
-        }
+        let series = |(name, replicas, side): (&str, u32, Side)| Series {
+            name: name.to_owned(),
+            style: Style::Markers,
+            points: self
+                .0
+                .iter()
+                .filter(|(shape, _)| shape.replicas() == replicas)
+                .map(|(shape, result)| ratio(result, work, side, SINGLE).at(shape.machines.into()))
+                .collect(),
+        };
+        let mut series: Vec<_> = [
+            ("one replica", 1, CLUSTER),
+            ("three replicas", 3, CLUSTER),
+            ("separate machines, as a control", 1, CONTROL),
+        ]
+        .map(series)
+        .into();
+
+        let largest = self
+            .0
+            .iter()
+            .map(|(shape, _)| f64::from(shape.machines))
+            .fold(0.0, f64::max);
+        series.push(Series {
+            name: "in proportion to the machines".into(),
+            style: Style::Reference,
+            points: vec![Point::new(0.0, 0.0), Point::new(largest, largest)],
+        });
+
         Plot {
             title: format!("{what} per second against machines"),
             x: Axis::linear("machines, each with a quarter of a processor"),
-            y: Axis::linear(&format!("{} per second", what.to_lowercase())),
+            y: Axis::linear("times those of a single machine"),
             series,
-            events: Vec::new(),
-        }
-    }
-
-    fn cost_plot(&self) -> Plot {
-        Plot {
-            title: "Processor time for a mail against machines".into(),
-            x: Axis::linear("machines"),
-            y: Axis::linear("CPU ms per mail, cassmail and Cassandra"),
-            series: self.series(Work::Mails, |it| cpu_ms(it, MachineUsage::total)),
             events: Vec::new(),
         }
     }
@@ -227,8 +219,9 @@ mod tests {
     use super::super::control_group::Throttling;
     use super::*;
 
-    /// A cluster whose machines use their whole quota for ten seconds.
-    fn cluster(shape: Shape, rates: [f64; 3]) -> (Shape, Throughput) {
+    /// A cluster whose machines use their whole quota for ten seconds. A single machine takes 100
+    /// mails a second, and the speed of the computer changes with each turn.
+    fn cluster(shape: Shape, rate: f64, control_rate: f64) -> (Shape, Throughput) {
         let machine = |number| MachineUsage {
             cassmail: 0.5,
             cassandra: 2.0,
@@ -248,51 +241,40 @@ mod tests {
             },
             ..Round::default()
         };
+        let turns = [0.5, 1.0, 2.0].map(|speed| Turn {
+            cluster: round(speed * rate),
+            control: round(speed * control_rate),
+            single: round(speed * 100.0),
+        });
         let result = Throughput {
-            idle: round(0.0).usage,
-            polls: rates.map(|rate| round(2.0 * rate)).into(),
-            mails: rates.map(round).into(),
+            polls: turns.to_vec(),
+            mails: turns.to_vec(),
         };
         (shape, result)
     }
 
     fn clusters() -> Clusters {
         Clusters(vec![
-            cluster(Shape::new(1, 1), [90.0, 100.0, 105.0]),
-            cluster(Shape::new(6, 1), [500.0; 3]),
-            cluster(Shape::new(3, 3), [100.0; 3]),
-            cluster(Shape::new(6, 3), [180.0; 3]),
-            cluster(Shape::separate(6), [550.0; 3]),
+            cluster(Shape::new(6, 1), 500.0, 550.0),
+            cluster(Shape::new(3, 3), 100.0, 300.0),
         ])
     }
 
     #[test]
-    fn a_cluster_is_compared_with_the_smallest_that_has_its_replicas() {
+    fn a_cluster_is_compared_with_its_control_in_the_same_turn() {
         let table = clusters().throughput().text().replace(' ', "");
-        for row in [
-            "|1|1|100(90to105)|1.00|200(180to210)|1.00|0|100|",
-            "|6|1|500(500to500)|5.00|",
-            "|6|3|180(180to180)|1.80|",
-            "|6|separate|550(550to550)|5.50|",
-        ] {
-            assert!(table.contains(row), "{table}");
-        }
+        let row = "|6/1|mails|500|0.91(0.91to0.91)|5.50(5.50to5.50)|0|";
+        assert!(table.contains(row), "{table}");
     }
 
     #[test]
-    fn a_failed_control_leaves_out_the_plots_and_the_factors_of_clusters() {
+    fn a_failed_control_leaves_out_the_plots() {
         let mut clusters = clusters();
-        let sections = clusters.sections("", true);
-        assert_eq!(sections.map(|section| section.plots.len()), [2, 1]);
+        assert_eq!(clusters.sections("", true)[0].plots.len(), 2);
 
-        clusters.0.push(cluster(Shape::separate(3), [400.0; 3]));
-        let [throughput, costs] = clusters.sections("", true);
-        assert!(throughput.plots.is_empty() && costs.plots.is_empty());
-        assert!(throughput.text.starts_with(FAILED_CONTROL));
-        let table = throughput.text.replace(' ', "");
-        for row in ["|6|3|180(180to180)||", "|3|separate|400(400to400)|4.00|"] {
-            assert!(table.contains(row), "{table}");
-        }
+        clusters.0.push(cluster(Shape::new(3, 1), 300.0, 400.0));
+        let [throughput, _] = clusters.sections("", true);
+        assert!(throughput.plots.is_empty() && throughput.text.starts_with(FAILED_CONTROL));
     }
 
     #[test]
@@ -302,17 +284,17 @@ mod tests {
             .text()
             .replace(' ', "");
         for row in [
-            "|CPUms,Cassandra|2.00|2.40|6.00|6.67|",
-            "|quotaused,%|100|100|100|100|",
-            "leastbusymachine,%|100|50|80|50|",
+            "|CPUms,Cassandra|2.40|6.00|",
+            "|quotaused,%|100|100|",
+            "leastbusymachine,%|50|80|",
         ] {
             assert!(table.contains(row), "{table}");
         }
     }
 
     #[test]
-    fn the_reference_line_continues_the_smallest_cluster() {
+    fn the_reference_line_continues_a_single_machine() {
         let plot = clusters().throughput_plot(Work::Mails, "Mails");
-        assert_eq!(plot.series[3].points[1], Point::new(6.0, 600.0));
+        assert_eq!(plot.series[3].points[1], Point::new(6.0, 6.0));
     }
 }

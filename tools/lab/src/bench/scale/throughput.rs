@@ -1,7 +1,9 @@
 //! Measures how many mails and polls a number of machines take, and what each costs.
+//!
+//! The speed of a computer drifts by more than a cluster loses. So the cluster takes turns of
+//! seconds with its control, as many separate machines, and with a single one of those.
 
 use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde::{Deserialize, Serialize};
@@ -19,9 +21,16 @@ use crate::bench::place::Place;
 /// The results of one shape.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Throughput {
-    pub(super) idle: Usage,
-    pub(super) polls: Vec<Round>,
-    pub(super) mails: Vec<Round>,
+    pub(super) polls: Vec<Turn>,
+    pub(super) mails: Vec<Turn>,
+}
+
+/// Three loads that follow each other.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Turn {
+    pub(super) cluster: Round,
+    pub(super) control: Round,
+    pub(super) single: Round,
 }
 
 /// One load under the limit.
@@ -38,7 +47,7 @@ pub(super) struct Round {
 }
 
 impl Throughput {
-    pub(super) fn rounds(&self, work: Work) -> &[Round] {
+    pub(super) fn turns(&self, work: Work) -> &[Turn] {
         match work {
             Work::Mails => &self.mails,
             Work::Polls => &self.polls,
@@ -63,23 +72,32 @@ pub(super) fn measure(
     // The mail of the warm-up, of which each cluster takes another amount, has its own mailboxes.
     let measured = 1..=workload.mailboxes;
     let spare = workload.mailboxes + 1..=workload.mailboxes + workload.spare_mailboxes;
-    let machines = Machines::start(experiment, hierarchy, place, shape, *spare.end())?;
-    for cluster in &machines.clusters {
-        fill(cluster, &measured)?;
-    }
-    machines.flush()?;
-    machines.warm_up(
-        experiment,
-        &[(Work::Mails, &spare), (Work::Polls, &measured)],
-    )?;
-    machines.settle(experiment)?;
-    let idle = machines.idle(Duration::from_secs(workload.lead_in_seconds.into()))?;
+    let prepare = |place, shape| -> Result<Machines> {
+        let machines = Machines::start(experiment, hierarchy, place, shape, *spare.end())?;
+        for cluster in &machines.clusters {
+            fill(cluster, &measured)?;
+        }
+        machines.flush()?;
+        machines.warm_up(
+            experiment,
+            &[(Work::Mails, &spare), (Work::Polls, &measured)],
+        )?;
+        machines.settle(experiment)?;
+        machines.limit()?;
+        Ok(machines)
+    };
+
+    let place_of_control = place.another()?;
+    let cluster = prepare(place, shape)?;
+    let control = prepare(&place_of_control, Shape::separate(shape.machines))?;
+
     // Polls come first, while every mailbox has exactly one message.
-    Ok(Throughput {
-        idle,
-        polls: rounds(experiment, &machines, Work::Polls, &measured)?,
-        mails: rounds(experiment, &machines, Work::Mails, &measured)?,
-    })
+    let polls = take_turns(experiment, &cluster, &control, Work::Polls, &measured)?;
+    let mails = take_turns(experiment, &cluster, &control, Work::Mails, &measured)?;
+
+    cluster.lift_limits()?;
+    control.lift_limits()?;
+    Ok(Throughput { polls, mails })
 }
 
 /// Delivers one message to each mailbox: the first one costs more than all later ones.
@@ -94,30 +112,48 @@ fn fill(cluster: &Cluster, mailboxes: &RangeInclusive<u32>) -> Result<()> {
     filled.map(drop)
 }
 
-/// Measures under the limit.
-fn rounds(
+fn take_turns(
     experiment: &Experiment,
-    machines: &Machines,
+    cluster: &Machines,
+    control: &Machines,
     work: Work,
     mailboxes: &RangeInclusive<u32>,
-) -> Result<Vec<Round>> {
+) -> Result<Vec<Turn>> {
     let workload = &experiment.workload;
-    machines.limit()?;
-    machines.run(work, mailboxes, workload.lead_in_seconds)?;
-    let round = |_| round(machines, work, mailboxes, workload.round_seconds);
-    let rounds = (0..workload.rounds).map(round).collect();
-    machines.lift_limits()?;
-    rounds
+    for machines in [cluster, control] {
+        machines.run(work, mailboxes, workload.lead_in_seconds)?;
+    }
+
+    let mut turns = Vec::new();
+    for (number, single) in (0..workload.turns).zip(control.clusters.chunks(1).cycle()) {
+        let mut turn = Turn::default();
+        let mut loads = [
+            (&mut turn.cluster, cluster, &cluster.clusters[..]),
+            (&mut turn.control, control, &control.clusters[..]),
+            (&mut turn.single, control, single),
+        ];
+        // A steady drift then favors none of them.
+        if number % 2 == 1 {
+            loads.reverse();
+        }
+
+        for (result, machines, clusters) in loads {
+            *result = round(machines, clusters, work, mailboxes, workload.turn_seconds)?;
+        }
+        turns.push(turn);
+    }
+    Ok(turns)
 }
 
 fn round(
     machines: &Machines,
+    clusters: &[Cluster],
     work: Work,
     mailboxes: &RangeInclusive<u32>,
     seconds: u32,
 ) -> Result<Round> {
     let (traffic, usage) = (Traffic::read(&machines.clusters)?, machines.usage()?);
-    let loads = machines.run(work, mailboxes, seconds)?;
+    let loads = machines.run_on(clusters, work, mailboxes, seconds)?;
     let each = |name: &'static str| loads.iter().map(move |load| &load.0[name]);
     let figures = |name| each(name).filter_map(Value::as_f64);
     let round = Round {
