@@ -98,6 +98,8 @@ macro_rules! for_all_tests {
         ]);
         $crate::$each!(run, lookup: [
             a_look_up_sees_each_change_of_an_account,
+            a_look_up_by_address_follows_each_change_of_its_owner,
+            a_shared_store_finds_the_referrers_of_a_target,
             a_view_lists_what_was_committed_before_its_look_up,
         ]);
         $crate::$each!(run, traces: [

@@ -1,7 +1,10 @@
 //! Tests of the look-up of an account for a delivery or a login.
 
 use cassmail_mail::AccountId;
-use cassmail_store::directory::{AccountState, Credentials, Profile};
+use cassmail_store::AddressLookup;
+use cassmail_store::directory::{
+    AccountState, AddressEntry, Credentials, Deputy, Profile, Referrer, TargetPattern,
+};
 
 use crate::Fixture;
 use crate::fixture::{credentials, disabling, rehashed};
@@ -46,5 +49,83 @@ pub async fn a_view_lists_what_was_committed_before_its_look_up(fixture: Fixture
         let listed = listed.await.expect("a listing").into_iter();
         assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), ids);
         fixture.remove(alice, &ids).await;
+    }
+}
+
+/// Accounts::look_up_address, Promise: the record is that of Accounts::resolve, and an account that
+/// it returns is that of Accounts::look_up.
+pub async fn a_look_up_by_address_follows_each_change_of_its_owner(fixture: Fixture) {
+    let store = fixture.store();
+    let [old, new] = ["alice@example.org", "alicia@example.org"].map(address);
+    let compare = async || {
+        for address in [&old, &new] {
+            let entry = store.resolve(address.clone()).await.expect("an answer");
+            let lookup = store
+                .look_up_address(address.clone())
+                .await
+                .expect("an answer");
+            assert_eq!(lookup.as_ref().map(|lookup| &lookup.entry), entry.as_ref());
+
+            if let Some(AddressLookup {
+                entry: AddressEntry::Account { id, .. },
+                account: Some(account),
+            }) = lookup
+            {
+                assert!(
+                    looked_up(&fixture, id).await == Some((account.profile, account.credentials))
+                );
+            }
+        }
+    };
+
+    for _generation in 0..2 {
+        fixture.account("alice").await;
+        compare().await;
+        for (from, to) in [(&old, &new), (&new, &old)] {
+            store
+                .rename_account(from.clone(), to.clone())
+                .await
+                .expect("a rename");
+            compare().await;
+        }
+        store.remove_account(old.clone()).await.expect("a removal");
+        compare().await;
+    }
+}
+
+/// Accounts::referrers, Promise: it has each one that has such a target by an acknowledged change.
+pub async fn a_shared_store_finds_the_referrers_of_a_target(fixture: Fixture) {
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
+    let [team, bob, tagged] = [
+        "team@example.org",
+        "bob@example.org",
+        "Bob+\u{1f4e7}@example.org",
+    ]
+    .map(address);
+    store
+        .put_alias(team.clone(), vec![tagged].into())
+        .await
+        .expect("an alias");
+    let deputy = Deputy {
+        address: bob.clone(),
+        until: None,
+    };
+    store
+        .change_profile(alice, Profile::DEPUTIES.add([&deputy]))
+        .await
+        .expect("a change");
+
+    for (pattern, referrer) in [
+        (TargetPattern::address(&bob), Referrer::Account(alice)),
+        (
+            TargetPattern::followed_by(&bob, '+'),
+            Referrer::Alias(team.clone()),
+        ),
+        (TargetPattern::all_of(bob.domain()), Referrer::Alias(team)),
+    ] {
+        let found = store.referrers(pattern).await.expect("an answer");
+        let is_found = found.map(|found| found.contains(&referrer));
+        assert_eq!(is_found, store.address_ttl().map(|_| true), "{referrer:?}");
     }
 }

@@ -1,17 +1,16 @@
 //! Accounts and counts before, during and after the upgrade that copies them into the directories.
 //! The tests make the writes of an older node themselves.
 
-use std::ops::ControlFlow;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Clock as _, UnixTime};
 use cassmail_simulation::cassandra::{Cql, CqlValue, Failure, Fault};
 use cassmail_store::directory::{Change, Credentials};
 use cassmail_store::{Accounts as _, MailboxCount, Usage, Usages as _};
-use cassmail_store_cassandra::scrub::{Count, Options, Scrub, ScrubReport};
+use cassmail_store_cassandra::scrub::Count;
 use uuid::Uuid;
 
-use crate::support::{TWO_BY_FOUR, TestCluster, TestServer};
+use crate::support::{TWO_BY_FOUR, TestCluster, TestServer, scrub};
 
 fn uid(account: AccountId) -> CqlValue {
     CqlValue::Uuid(Uuid::from_bytes(account.to_key()))
@@ -40,15 +39,6 @@ async fn set_password(server: &TestServer, account: AccountId, hash: &str) {
 async fn password(server: &TestServer, account: AccountId) -> String {
     let found = server.store.look_up(account).await.expect("an answer");
     found.expect("an account").credentials.password_hash
-}
-
-async fn scrub(server: &TestServer) -> ScrubReport {
-    let options = server.client.options();
-    let scrub = Scrub::open_on(server.client.connection(), &options).await;
-    let (scrub, mut go_on) = (scrub.expect("a scrub"), |_| ControlFlow::Continue(()));
-    let report = scrub.run(Options::default(), &mut go_on).await;
-    scrub.close().await;
-    report.expect("a report")
 }
 
 async fn finish_upgrade(cluster: &TestCluster) {

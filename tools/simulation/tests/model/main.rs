@@ -15,6 +15,8 @@
 //! | the retirement of empty buckets | `retirement` |
 //! | a bucket that only one data center knows | `one_sided` |
 //! | the copy of an account in its directory, and counts, during an upgrade | `account_copies` |
+//! | accounts that are found without their address row | `address_marks` |
+//! | the index of the targets of aliases and forwards | `targets` |
 //! | different messages under one ID | `two_texts` |
 //! | domains in the memory of a node | `domains` |
 //! | how much of the index a search of the trace reads | `traces` |
@@ -25,6 +27,7 @@
 //! | what administrators see of the cluster during a cut | `topology` |
 
 mod account_copies;
+mod address_marks;
 mod copy;
 mod crowd;
 mod distance;
@@ -44,6 +47,7 @@ mod seen;
 mod settings;
 mod store;
 mod support;
+mod targets;
 mod time;
 mod topology;
 mod traces;

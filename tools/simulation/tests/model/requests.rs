@@ -14,17 +14,6 @@ async fn single_node() -> (TestCluster, TestServer) {
     (cluster, server)
 }
 
-impl TestServer {
-    /// How many requests a step costs, including its background work.
-    async fn cost(&self, step: impl Future<Output = ()>) -> u64 {
-        self.store.settled().await;
-        let before = self.store.requests_sent();
-        step.await;
-        self.store.settled().await;
-        self.store.requests_sent() - before
-    }
-}
-
 #[tokio::test]
 async fn a_small_mail_costs_one_request_when_its_maildrop_is_known_and_two_when_not() {
     let (_, server) = single_node().await;
@@ -166,4 +155,34 @@ async fn a_maildrop_that_was_emptied_is_cheap_again_after_an_hour() {
     // What comes now is found.
     let id = server.deliver(&[alice], 100).await;
     assert_eq!(server.store.list(alice).await.expect("listed")[0].id, id);
+}
+
+#[tokio::test]
+async fn a_new_account_costs_twelve_requests() {
+    let (_, server) = single_node().await;
+    let create = async {
+        server.account("alice").await;
+    };
+    assert_eq!(server.cost(create).await, 12);
+}
+
+#[tokio::test]
+async fn other_listings_do_not_make_an_open_session_dearer() {
+    let cluster = TestCluster::new(1, Layout::SINGLE);
+    let server = cluster
+        .server_with(0, Duration::ZERO, |options| {
+            options.location_cache_capacity = 1;
+        })
+        .await;
+    let alice = server.account("alice").await;
+    let bob = server.account("bob").await;
+    let id = server.deliver(&[alice, bob], 100).await;
+
+    let _session = server.store.pin_listing(alice);
+    for account in [alice, bob] {
+        server.list(account).await.expect("a listing");
+    }
+
+    let read = async { assert_eq!(server.read(alice, id).await.expect("a body"), 100) };
+    assert_eq!(server.cost(read).await, 1);
 }

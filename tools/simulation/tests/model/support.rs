@@ -1,17 +1,20 @@
 //! A model of a cluster on virtual time, and stores on it.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Address, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
+    UnixTime,
 };
 use cassmail_outbound::CpuWork;
 use cassmail_service::{ServiceOptions, Services};
 use cassmail_simulation::cassandra::{Client, Cluster, Layout};
 use cassmail_store::directory::Credentials;
 use cassmail_store::{Accounts, Maildrops, NewAccount, StoreResult, Timeout};
+use cassmail_store_cassandra::scrub::{Options as ScrubOptions, Scrub, ScrubReport};
 use cassmail_store_cassandra::{Cassandra, Options, QueueDuty, QueueRole};
 
 use crate::time::VirtualClock;
@@ -73,7 +76,7 @@ impl TestCluster {
         self.server_with(data_center, Duration::ZERO, trust).await
     }
 
-    async fn server_with(
+    pub(crate) async fn server_with(
         &self,
         data_center: usize,
         ahead: Duration,
@@ -118,6 +121,15 @@ impl TestCluster {
 }
 
 impl TestServer {
+    /// How many requests a step costs, including its background work.
+    pub(crate) async fn cost(&self, step: impl Future<Output = ()>) -> u64 {
+        self.store.settled().await;
+        let before = self.store.requests_sent();
+        step.await;
+        self.store.settled().await;
+        self.store.requests_sent() - before
+    }
+
     pub(crate) fn services(&self) -> Services {
         let (store, node) = (Arc::new(self.store.clone()), self.client.id() as u64);
         let ids = Arc::new(IdMinter::new(NodeId::from_random(node << 8)));
@@ -189,7 +201,7 @@ impl TestServer {
 
 pub(crate) fn new_account(name: &str) -> NewAccount {
     NewAccount::new(
-        format!("{name}@example.org").parse().expect("an address"),
+        address(name),
         Credentials::of_hash("$argon2id$"),
         UnixTime::from_micros(0),
     )
@@ -215,4 +227,17 @@ pub(crate) fn noise(bytes: usize) -> Bytes {
     // Frames are shorter than this block, and each is compressed by itself.
     let block = Random::new(1).bytes(bytes.min(1 << 16));
     Bytes::from(block.repeat(bytes.div_ceil(1 << 16))).slice(..bytes)
+}
+
+pub(crate) async fn scrub(server: &TestServer) -> ScrubReport {
+    let options = server.client.options();
+    let scrub = Scrub::open_on(server.client.connection(), &options).await;
+    let (scrub, mut go_on) = (scrub.expect("a scrub"), |_| ControlFlow::Continue(()));
+    let report = scrub.run(ScrubOptions::default(), &mut go_on).await;
+    scrub.close().await;
+    report.expect("a report")
+}
+
+pub(crate) fn address(name: &str) -> Address {
+    format!("{name}@example.org").parse().expect("an address")
 }
