@@ -78,7 +78,7 @@ pub use login::password::{
 };
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;
-pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins};
+pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
 };

@@ -185,6 +185,7 @@ async fn a_better_hash_after_the_login_ends_no_session() {
             .old_hash,
         None
     );
+    node.advance(Duration::from_secs(3));
     node.logins.check_open_logins().await;
     assert!(pop3.say(b"STAT\r\n").await.starts_with("+OK 0 0"));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::Secret;
 use cassmail_service::administration::accounts::NewPassword;
-use cassmail_service::{LoginFailure, MaildropLock, Pop3Handler, SmtpHandler};
+use cassmail_service::{LoginFailure, MaildropLock, NameLookup, Pop3Handler, SmtpHandler};
 use cassmail_store::directory::LoginService;
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::Source;
@@ -14,6 +14,7 @@ use cassmail_wire::sasl::{
 };
 
 use crate::node::{PASSWORD, TestDialogue, TestNode, address};
+use crate::poll_cost::counting_node;
 use crate::scram_client::client_final;
 
 const BOB: &str = "bob@here.example";
@@ -28,25 +29,35 @@ async fn challenge(node: &TestNode, user: &str) -> (Vec<u8>, u32) {
     (start.salt, start.iterations)
 }
 
-async fn try_scram(
-    node: &TestNode,
-    user: &str,
-    password: &str,
-    service: LoginService,
-) -> Result<LoginSuccess, &'static str> {
+/// Makes an exchange up to the proof of the client.
+async fn prove(node: &TestNode, user: &str, password: &str) -> (LoginAttempt, Box<NameLookup>) {
     let (exchange, _) = Exchange::begin(Mechanism::ScramSha256, &Offer::default(), Channel::Clear);
     let first = format!("n={user},r=client");
     let SaslStep::Start(starting) = exchange.respond(format!("n,,{first}").as_bytes()) else {
         panic!("the first message is one");
     };
-    let (start, _) = node.logins.start_scram(starting.user()).await.unwrap();
+    let (start, lookup) = node.logins.start_scram(starting.user()).await.unwrap();
     let (exchange, server_first) = starting.start(&start);
     let server_first = String::from_utf8(server_first).unwrap();
     let last = client_final(&first, &server_first, password, &start);
     let SaslStep::Verify(attempt, _) = exchange.respond(last.as_bytes()) else {
         panic!("the last message is one");
     };
-    match node.logins.check(attempt, service, source()).await {
+    (attempt, lookup)
+}
+
+async fn try_scram(
+    node: &TestNode,
+    user: &str,
+    password: &str,
+    service: LoginService,
+) -> Result<LoginSuccess, &'static str> {
+    let (attempt, lookup) = prove(node, user, password).await;
+    match node
+        .logins
+        .check_with(Some(lookup), attempt, service, source())
+        .await
+    {
         Ok((_, success)) => Ok(success),
         Err(LoginFailure::Wrong(reason)) => Err(reason),
         Err(fault) => panic!("{fault:?}"),
@@ -314,5 +325,21 @@ impl AnyDialogue {
             Self::Pop3(dialogue) => dialogue.say(text.as_bytes()).await,
             Self::Smtp(dialogue) => dialogue.say(text.as_bytes()).await,
         }
+    }
+}
+
+#[tokio::test]
+async fn in_a_cluster_an_exchange_reads_its_account_again_only_after_a_second() {
+    let (node, script) = counting_node().await;
+    for (millis, reads) in [(900, 0), (1000, 1)] {
+        let (attempt, lookup) = prove(&node, "bob", PASSWORD).await;
+        node.advance(Duration::from_millis(millis));
+
+        let before = script.operations_of(Verb::Account);
+        node.logins
+            .check_with(Some(lookup), attempt, LoginService::Pop3, source())
+            .await
+            .unwrap();
+        assert_eq!(script.operations_of(Verb::Account) - before, reads);
     }
 }
