@@ -6,15 +6,15 @@
 mod administrator;
 mod cluster;
 mod owner;
+mod successors;
 mod team;
-
-use std::time::Duration;
 
 use cassmail_testbed::{ProgramResult, Server, settings};
 
 use crate::administrator::Administrator;
 use crate::cluster::{Cluster, OutgoingMail, deliver_and_fetch, signing_keys};
 use crate::owner::Owner;
+use crate::successors::Successors;
 use crate::team::Team;
 
 #[test]
@@ -30,6 +30,8 @@ fn mail_continues_through_a_rolling_upgrade() {
     owner.change(&first, &second);
     let mut team = Team::created_on(&first);
     team.exchange(&first, &second);
+    let mut successors = Successors::default();
+    successors.hand_over(&first, &second);
     let mut administrator = Administrator::beginning_on(&first);
     administrator.change_all([&first, &second]);
     let keys = signing_keys(&first, "here.example");
@@ -47,6 +49,8 @@ fn mail_continues_through_a_rolling_upgrade() {
     for [one, other] in [[&first, &second], [&second, &first]] {
         deliver_and_fetch(one, other);
         team.exchange(one, other);
+        successors.hand_over(one, other);
+        successors.check(one);
         outgoing.send(one);
         // The old node has the last word, and leaves the copy of the account outdated.
         owner.change(one, other);
@@ -73,17 +77,25 @@ fn mail_continues_through_a_rolling_upgrade() {
         // Each round adds two of at most 50 app passwords.
         for _ in (0..18).take_while(|_| !finish.is_finished()) {
             administrator.change_all([&first, &second]);
-            std::thread::sleep(Duration::from_secs(1));
+            successors.hand_over(&first, &second);
         }
         finish.join().expect("a result").assert_success();
     });
     administrator.change_all([&first, &second]);
+    successors.hand_over(&second, &first);
     let old_command = cluster.run(&released, &["domain", "list"]);
     assert_refused_if(has_new_schema, &old_command, "at most ");
 
-    first.restart_as(current);
+    first.restart_as(current.clone());
     owner.check(&first);
     team.exchange(&first, &second);
+    successors.hand_over(&first, &second);
+    successors.check(&first);
+    successors.check(&second);
+    // Only the end of the upgrade has put this alias of the older version into the index.
+    let shown = cluster.run(&current, &["account", "show", "keeper@here.example"]);
+    assert!(shown.assert_success().text().contains("both@here.example"));
+
     // A scrub runs only if the replicas count as complete.
     first.administer(&["scrub", "--verify"], "");
     team.exchange(&second, &first);

@@ -43,7 +43,7 @@ impl Team {
     }
 }
 
-fn fetch(node: &Server, mailbox: &str, expected: &[Vec<u8>]) -> Maildrop {
+pub(crate) fn fetch(node: &Server, mailbox: &str, expected: &[Vec<u8>]) -> Maildrop {
     let mut maildrop = Maildrop::open(node.port(Port::Pop3), mailbox).expect("a login");
     let fetched = maildrop.retrieve_all().expect("the messages");
 
