@@ -208,9 +208,11 @@ async fn create(
             .await?
             .is_none()
     {
-        for key in [FINISHED, OLDEST] {
-            write_version(&session, &options.keyspace, key).await?;
+        // A snapshot says itself whether its upgrade was finished, and so what its indexes have.
+        if first_record == FirstRecord::Complete {
+            write_version(&session, &options.keyspace, FINISHED).await?;
         }
+        write_version(&session, &options.keyspace, OLDEST).await?;
     }
     Ok(())
 }
