@@ -113,7 +113,7 @@ statements! {
     /// One cell, written whole.
     PutMailboxCount: Write =
         "INSERT INTO mbox_dir (uid, counted) VALUES (?, ?) USING TIMESTAMP ?";
-    /// The timestamp is the mark itself, a number that only grows.
+    /// Always at the same timestamp, so that the greatest value wins in any order.
     PutAddressMark: Write =
         "INSERT INTO mbox_dir (uid, address_mark) VALUES (?, ?) USING TIMESTAMP ?";
     /// False first and then true, at one timestamp: true wins over false in any order.

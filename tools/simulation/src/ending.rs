@@ -403,7 +403,7 @@ fn complete_scrub(world: &mut World, heal: Heal) -> Verdict {
     let report = report.ok_or_else(|| command_failed(&"scrub"))?;
 
     // Only older versions and restores leave these.
-    let inconsistencies = report.get(Count::OutdatedCopies) + report.get(Count::TargetsMissing);
+    let inconsistencies = report.get(Count::WrongMarks) + report.get(Count::TargetsMissing);
     require(
         !report.has_trouble() && inconsistencies == 0,
         "a scrub finds no error",

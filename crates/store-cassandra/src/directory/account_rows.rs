@@ -8,7 +8,7 @@
 //! the mark, and an old one gets it at its next look-up or by a scrub. All reads then use the copy.
 //! The edits of an account are only in the directory.
 
-use cassmail_mail::AccountId;
+use cassmail_mail::{AccountId, Address};
 use cassmail_store::directory::{Credentials, Profile, Referrer};
 use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
@@ -17,7 +17,6 @@ use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::accounts::Lifecycle;
-use crate::directory::address_mark::AddressMark;
 use crate::directory::record_cells::{EditMap, RecordCells, generation_of};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
@@ -51,7 +50,7 @@ type MailboxCells = (
     Option<i64>,
     Option<i64>,
     EditMap,
-    Option<i8>,
+    Option<i64>,
 );
 
 /// An account's row, whatever its lifecycle.
@@ -69,7 +68,7 @@ pub(crate) struct MailboxHead {
     /// The copy of the account, if it counts.
     pub(super) copy: Option<AccountCells>,
     edits: EditMap,
-    pub(crate) address_mark: Option<AddressMark>,
+    pub(super) address_mark: Option<i64>,
     pub(crate) count: Option<MailboxCount>,
     pub(crate) count_at: Option<i64>,
 }
@@ -86,6 +85,12 @@ pub(crate) enum CopyState {
 }
 
 impl AccountRow {
+    /// The address in the profile, if the account is settled.
+    pub(super) fn settled_address(&self) -> Option<&Address> {
+        let (profile, _) = self.account.as_ref()?;
+        (self.lifecycle == Some(Lifecycle::Settled)).then_some(&profile.address)
+    }
+
     fn decode(verb: Verb, cells: AccountCells, edits: EditMap) -> StoreResult<Self> {
         let (profile, credentials, lifecycle, profile_at, credentials_at) = cells;
         let profile = RecordCells::new(PROFILES.part, (profile, profile_at, edits.clone()));
@@ -130,7 +135,7 @@ impl MailboxHead {
             count: count.and_then(|count| MailboxCount::decode(&count)),
             count_at,
             edits,
-            address_mark: address_mark.map(AddressMark::from_number),
+            address_mark,
         }
     }
 }

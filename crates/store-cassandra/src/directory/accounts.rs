@@ -34,7 +34,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::concurrency::try_run_all;
 use crate::directory::account_rows::AccountRow;
-use crate::directory::address_mark::{AddressMark, first_account};
+use crate::directory::address_mark::first_account;
 use crate::directory::record_cells::{EditMap, RecordCells};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
@@ -333,7 +333,7 @@ impl Core {
 
         let mut settled = Lifecycle::Settled.change(id);
         if may_mark && (id, generation) == (first_account(address), 1) {
-            settled.extend(AddressMark::Confirmed.change(address));
+            settled.extend(self.confirmation(id));
         }
         let _ = self.write_record(verb, settled).await;
 

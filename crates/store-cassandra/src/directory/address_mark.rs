@@ -1,47 +1,39 @@
 //! Lets mail and logins find most accounts without the address row.
 //!
 //! The ID of the first account of an address follows from the address. The directory of that
-//! mailbox has a mark that says whether the address row names it. The mark only grows, and is its
-//! own timestamp. Whoever writes anything else into the address row first sets the higher mark, in
-//! all data centers, and whether that account exists or not. So in any race, and after any crash,
-//! no reader finds the lower mark next to another row.
+//! mailbox has a mark that says whether the address row names it. Whoever writes anything else
+//! into that row first revokes the mark: for ever, in all data centers, and whether that account
+//! exists or not. So in any race, and after any crash, no reader finds a confirmed mark next to
+//! another row.
 //!
-//! Older versions set no marks, so the lower one is written only after the upgrade is finished.
+//! Older versions revoke no marks, so none is confirmed before the upgrade is finished. And the
+//! snapshots of mark and row can be of different times, so a restore makes all confirmations void:
+//! each has the time at which its keyspace was created.
 
 use cassmail_mail::{AccountId, Address};
-use cassmail_store::StoreResult;
 use cassmail_store::directory::AddressEntry;
+use cassmail_store::{ErrorKind, StoreResult};
 
 use crate::cassandra::Core;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
+use crate::directory::account_rows::MailboxHead;
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
+/// The stored value of a revoked mark. The greater value wins.
+const REVOKED: i64 = i64::MAX;
+
 /// What the directory of the first account of an address says about the address row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AddressMark {
+    /// Nothing yet.
+    Unknown,
     /// The row names this account.
-    Confirmed = 1,
+    Confirmed,
     /// The row may say anything, for ever.
-    Revoked = 2,
-}
-
-impl AddressMark {
-    pub(super) fn from_number(number: i8) -> Self {
-        if number == Self::Confirmed as i8 {
-            Self::Confirmed
-        } else {
-            Self::Revoked
-        }
-    }
-
-    /// The statement that sets this mark for an address.
-    pub(crate) fn change(self, address: &Address) -> CqlChange {
-        let values = row![first_account(address), self as i8, Micros(self as i64)];
-        vec![(Cql::PutAddressMark, values)]
-    }
+    Revoked,
 }
 
 /// The ID that the first account of an address has, or would have.
@@ -57,7 +49,24 @@ pub(crate) fn first_entry(address: &Address) -> AddressEntry {
     }
 }
 
+fn put_mark(account: AccountId, value: i64) -> CqlChange {
+    vec![(Cql::PutAddressMark, row![account, value, Micros(1)])]
+}
+
 impl Core {
+    pub(super) fn address_mark(&self, head: &MailboxHead) -> AddressMark {
+        match head.address_mark {
+            Some(REVOKED) => AddressMark::Revoked,
+            Some(value) if value == self.keyspace_created_at() => AddressMark::Confirmed,
+            _ => AddressMark::Unknown,
+        }
+    }
+
+    /// The statement that confirms the mark of an account.
+    pub(super) fn confirmation(&self, account: AccountId) -> CqlChange {
+        put_mark(account, self.keyspace_created_at())
+    }
+
     /// Call it before an address row changes from `old` to `new`.
     pub(super) async fn revoke_address_mark(
         &self,
@@ -72,7 +81,11 @@ impl Core {
             return Ok(());
         }
 
-        let change = AddressMark::Revoked.change(address);
+        self.put_revoked_mark(verb, first_account(address)).await
+    }
+
+    pub(crate) async fn put_revoked_mark(&self, verb: Verb, account: AccountId) -> StoreResult<()> {
+        let change = put_mark(account, REVOKED);
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         self.session
             .change_or_fall_back(Fallback::Refused, verb, deadline, change)
@@ -80,7 +93,7 @@ impl Core {
             .map(drop)
     }
 
-    /// Marks an account from before the upgrade. Call it only when that is finished.
+    /// Marks an account from before an upgrade or a restore. The upgrade has to be finished.
     pub(super) async fn confirm_address_mark(
         &self,
         verb: Verb,
@@ -90,7 +103,44 @@ impl Core {
         if row.entry != Some(first_entry(address)) {
             return Ok(());
         }
-        self.write_record(verb, AddressMark::Confirmed.change(address))
+        self.write_record(verb, self.confirmation(first_account(address)))
             .await
+    }
+
+    /// Whether the mark of an account is confirmed although the address row says otherwise. An
+    /// older node causes that if it changes the address after the upgrade was finished.
+    pub(crate) async fn has_wrong_mark(&self, verb: Verb, account: AccountId) -> StoreResult<bool> {
+        let Some(address) = self.confirmed_address(verb, account).await? else {
+            return Ok(false);
+        };
+        let expected = Some(first_entry(&address));
+        if self.address_row(verb, &address).await?.entry == expected {
+            return Ok(false);
+        }
+
+        // A change in the meantime has first revoked the mark.
+        let entry = self.address_row_everywhere(verb, &address).await?.entry;
+        Ok(entry != expected && self.confirmed_address(verb, account).await?.is_some())
+    }
+
+    /// The address at which look-ups find an account by its mark.
+    async fn confirmed_address(
+        &self,
+        verb: Verb,
+        account: AccountId,
+    ) -> StoreResult<Option<Address>> {
+        let head = self.mailbox_head(verb, account).await?;
+        if self.address_mark(&head) != AddressMark::Confirmed {
+            return Ok(None);
+        }
+
+        let row = match self.copy_or_original(verb, account, head).await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => return Ok(None),
+            row => row?,
+        };
+        Ok(row
+            .settled_address()
+            .filter(|address| first_account(address) == account)
+            .cloned())
     }
 }

@@ -51,7 +51,7 @@ impl Core {
 
         let id = first_account(&address);
         let mailbox = self.read_mailbox(verb, id).await?;
-        let mark = mailbox.head.address_mark;
+        let mark = self.address_mark(&mailbox.head);
         let account = if mailbox.head.lifecycle == Some(Lifecycle::Settled) {
             // A damaged account must not stop the mail of an address that it has left.
             self.decode_lookup(verb, id, mailbox)
@@ -67,14 +67,14 @@ impl Core {
             .map(Box::new);
 
         let entry = first_entry(&address);
-        if account.is_none() || mark != Some(AddressMark::Confirmed) {
+        if account.is_none() || mark != AddressMark::Confirmed {
             let stored = self.address_row(verb, &address).await?.entry;
             if stored.as_ref() != Some(&entry) {
                 return Ok(stored.map(Into::into));
             }
         }
 
-        if account.is_some() && mark.is_none() {
+        if account.is_some() && mark == AddressMark::Unknown {
             self.upgrade_in_background(move |core| async move {
                 core.confirm_address_mark("mark the address of an account", &address)
                     .await

@@ -1,6 +1,6 @@
 -- Whether the first account of an address still has that address, so that mail and logins need not
 -- read the address row (see directory/address_mark.rs).
-ALTER TABLE mbox_dir ADD IF NOT EXISTS address_mark tinyint static;
+ALTER TABLE mbox_dir ADD IF NOT EXISTS address_mark bigint static;
 
 -- The rows of `trace_index`, with 16 parts in each partition: a batch is written by 16 requests
 -- instead of 257. It takes the place of that table when the upgrade is finished.

@@ -35,6 +35,7 @@ use crate::cluster::node_query::{QueryError, grant_keyspace};
 use crate::error::{OpenError, Verdict, attempt_of, is_invalid};
 use crate::replicas::record::ReplicaRecord;
 use crate::replicas::stored::{self, RECORD_TABLE};
+use crate::rows::{bigint, octets};
 use crate::schema::versions::{FINISHED, Fact, KEYS, OLDEST, TABLES, Versions};
 use crate::statements::Cql;
 
@@ -202,12 +203,18 @@ async fn create(
     }
     apply(&session, options, 0, first_record).await?;
 
-    // No older program has used a new keyspace. Only all data centers together show that it is new.
-    if versions.is_none()
+    // Only all data centers together show that a keyspace is new.
+    let is_new = versions.is_none()
         && read_versions(&session, options, Consistency::EachQuorum)
             .await?
-            .is_none()
-    {
+            .is_none();
+    if is_new || first_record == FirstRecord::Empty {
+        let now = options.clock.wall().as_secs();
+        raise_number(&session, &options.keyspace, upgrade::CREATED_AT, now).await?;
+    }
+
+    // No older program has used a new keyspace.
+    if is_new {
         // A snapshot says itself whether its upgrade was finished, and so what its indexes have.
         if first_record == FirstRecord::Complete {
             write_version(&session, &options.keyspace, FINISHED).await?;
@@ -482,15 +489,20 @@ fn is_temporary(error: &ExecutionError) -> bool {
 
 /// Raises one of the stored versions to that of this program.
 async fn write_version(session: &Session, keyspace: &str, key: &str) -> Result<(), OpenError> {
+    raise_number(session, keyspace, key, octets(FILES.len())).await
+}
+
+/// Writes a number into the table `meta`. It is its own timestamp, so the greatest one stays.
+async fn raise_number(
+    session: &Session,
+    keyspace: &str,
+    key: &str,
+    number: u64,
+) -> Result<(), OpenError> {
     const WRITE: &str = "write the version of the schema";
     let put = session.prepare(Cql::PutMeta.text_in(keyspace)).await;
     let put = put.map_err(OpenError::other(WRITE))?;
-    let version = FILES.len();
-    let row = (
-        key,
-        version.to_string(),
-        i64::try_from(version).unwrap_or(1),
-    );
+    let row = (key, number.to_string(), bigint(number));
     let written = session.execute_unpaged(&put, row).await;
     written.map_err(OpenError::other(WRITE))?;
     Ok(())

@@ -21,6 +21,10 @@ use crate::statements::Cql;
 const RAISE: Verb = "raise the oldest version that may start";
 const READ_VERSIONS: Verb = "read the version of the schema";
 
+/// The key in `meta` of the time at which the keyspace was created or prepared for a restore, in
+/// seconds. The value of a snapshot loses to it. Versions before 0.5.0 wrote none.
+pub(super) const CREATED_AT: &str = "created_at";
+
 /// Time between two reads of the versions while an upgrade is not finished.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -37,6 +41,7 @@ const MAX_HEARTBEAT_AGE: Duration = Duration::from_secs(90);
 pub(crate) struct UpgradeState {
     oldest: AtomicUsize,
     finished: AtomicUsize,
+    created_at: AtomicUsize,
     older_nodes: Mutex<OlderBeats>,
 }
 
@@ -80,7 +85,12 @@ impl Core {
     /// Whether an upgrade to a version with this feature is finished. Answers from memory, so it
     /// may say no for some seconds longer.
     pub(crate) fn all_nodes_know(&self, feature: Feature) -> bool {
-        self.upgrade.finished.load(Ordering::Relaxed) >= feature.schema()
+        self.upgrade.finished.load(Ordering::Acquire) >= feature.schema()
+    }
+
+    /// See [`CREATED_AT`]. It is known once all nodes know [`Feature::LargeClusters`].
+    pub(crate) fn keyspace_created_at(&self) -> i64 {
+        bigint(octets(self.upgrade.created_at.load(Ordering::Relaxed)))
     }
 
     /// Like [`Self::all_nodes_know`], but reads the versions again before it says no.
@@ -147,8 +157,18 @@ impl Core {
 
     /// Reads the versions of the keyspace again.
     pub(crate) async fn refresh_upgrade(&self) -> StoreResult<()> {
-        let (oldest, finished) = (&self.upgrade.oldest, &self.upgrade.finished);
-        finished.fetch_max(self.read_version(FINISHED).await?, Ordering::Relaxed);
+        let UpgradeState {
+            oldest,
+            finished,
+            created_at,
+            ..
+        } = &self.upgrade;
+        let version = self.read_version(FINISHED).await?;
+        if version >= Feature::LargeClusters.schema() {
+            created_at.fetch_max(self.read_version(CREATED_AT).await?, Ordering::Relaxed);
+        }
+        finished.fetch_max(version, Ordering::Release);
+
         if !self.is_upgrade_finished() {
             oldest.fetch_max(self.read_version(OLDEST).await?, Ordering::Relaxed);
         }

@@ -62,6 +62,8 @@ enum DirectoryFix {
     Settle(AccountId),
     /// Copy an account into its directory; counted as this.
     Copy(AccountId, Count),
+    /// Revoke the address mark of an account.
+    Revoke(AccountId),
     /// Remove a bucket from its directory, at this time; counted as this.
     Drop(AccountId, MessageId, Micros, Count),
 }
@@ -90,6 +92,7 @@ impl Run<'_> {
                     DirectoryFix::Spread(account, bucket) => self.spread(account, bucket).await,
                     DirectoryFix::Settle(account) => self.settle(account).await,
                     DirectoryFix::Copy(account, count) => self.copy_account(account, count).await,
+                    DirectoryFix::Revoke(account) => self.revoke_mark(account).await,
                     DirectoryFix::Drop(..) => deletions.push(fix),
                 }
             }
@@ -137,6 +140,16 @@ impl Run<'_> {
         let copied = self.core.copy_account(SCRUB, account).await;
         if self.done(&copied) {
             self.report.add(count, 1);
+        }
+    }
+
+    async fn revoke_mark(&mut self, account: AccountId) {
+        if !self.may_fix() {
+            return;
+        }
+        let fixed = self.core.put_revoked_mark(SCRUB, account).await;
+        if self.done(&fixed) {
+            self.report.add(Count::MarksFixed, 1);
         }
     }
 
@@ -215,6 +228,12 @@ impl Checker<'_> {
                     .push(DirectoryFix::Copy(account, Count::RenewedCopies));
             }
         }
+
+        if self.core.has_wrong_mark(SCRUB, account).await? {
+            result.counts.push((Count::WrongMarks, 1));
+            result.fixes.push(DirectoryFix::Revoke(account));
+        }
+
         match directory.lifecycle {
             Some(Lifecycle::Gone) => self.check_leftovers(directory, &mut result).await?,
             Some(Lifecycle::Leaving) if self.is_removed(account).await? => {

@@ -1,6 +1,5 @@
-//! Checks the lists of names of domains, and the address marks, against the address rows.
+//! Checks the lists of names of domains against the address rows.
 
-use cassmail_mail::Address;
 use cassmail_store::StoreResult;
 use cassmail_store::directory::AddressEntry;
 
@@ -8,8 +7,7 @@ use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
-use crate::directory::accounts::{address_of, kind_of, shard_of};
-use crate::directory::address_mark::{AddressMark, first_account, first_entry};
+use crate::directory::accounts::{kind_of, shard_of};
 use crate::directory::record_cells::RecordColumns;
 use crate::directory::target_walk::{AddressCells, TargetSource};
 use crate::rows::{Micros, row};
@@ -43,14 +41,10 @@ impl Run<'_> {
 
         let checker = self.checker();
         let mut checks = Vec::new();
-        let mut reassigned = Vec::new();
         for (_, domain, local, entry, written_at, _) in slice.rows {
             let Some(Ok(entry)) = entry.map(|entry| AddressEntry::decode(&entry)) else {
                 continue;
             };
-            reassigned.extend(
-                address_of(&domain, &local).filter(|address| entry != first_entry(address)),
-            );
             if entry.is_in_use() {
                 self.report.add(Count::Addresses, 1);
                 let kind = kind_of(&entry);
@@ -69,32 +63,7 @@ impl Run<'_> {
                 self.add_name(missing).await;
             }
         }
-
-        self.revoke_marks(&reassigned).await;
         Ok(slice.end)
-    }
-
-    /// Checks addresses that do not name their first account. A confirmed mark is left only by an
-    /// older node that has outlived the upgrade, or by snapshots of different times.
-    async fn revoke_marks(&mut self, addresses: &[Address]) {
-        let reads = addresses
-            .iter()
-            .map(|address| self.core.mailbox_head(SCRUB, first_account(address)))
-            .collect();
-        let heads = run_each(MAX_CONCURRENT_CHECKS, reads).await;
-
-        for (address, head) in addresses.iter().zip(heads) {
-            match head {
-                Ok(head) if head.address_mark == Some(AddressMark::Confirmed) => {
-                    self.report.add(Count::OutdatedCopies, 1);
-                    if self.may_fix() && self.change(AddressMark::Revoked.change(address)).await {
-                        self.report.add(Count::RenewedCopies, 1);
-                    }
-                }
-                Ok(_) => {}
-                Err(error) => self.failed(&error),
-            }
-        }
     }
 
     /// Writes a name later than what removed it from the list. Should its address be removed at

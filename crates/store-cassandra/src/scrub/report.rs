@@ -129,6 +129,10 @@ counts! {
     OutdatedCopies: Fixed, "outdated_accounts", "accounts that an older node changed too late";
     /// Of these, copied again.
     RenewedCopies: Fixed, "accounts_updated", "of these, now in effect";
+    /// Accounts whose address mark disagreed with the address row.
+    WrongMarks: Fixed, "address_marks_wrong", "accounts that their address did not name";
+    /// Of these, fixed.
+    MarksFixed: Fixed, "address_marks_fixed", "of these, fixed";
     /// Messages and buckets of removed accounts.
     Leftovers: Fixed, "leftovers", "messages and buckets of removed accounts";
     /// Of these, deleted.

@@ -9,7 +9,9 @@ use cassmail_store::sets::ItemSet;
 use cassmail_store::{
     Accounts as _, Feature, ListedKind, RecordRows as _, Records as _, Store as _,
 };
-use cassmail_store_cassandra::{Cassandra, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init};
+use cassmail_store_cassandra::{
+    Cassandra, FIRST_HEARTBEAT_TIMEOUT, FinishError, OlderNode, init, init_for_restore,
+};
 use uuid::Uuid;
 
 use crate::packed_sets::{OLD_KEY, here, pause, paused, read_cell, selectors, write_cell};
@@ -265,4 +267,21 @@ async fn settings_for_the_public_port_wait_until_no_node_of_schema_15_can_run() 
             .await
             .expect("a read")
     );
+}
+
+#[tokio::test]
+async fn a_keyspace_for_a_restore_has_its_own_age_and_finishes_no_upgrade() {
+    let keyspace = Keyspace::empty().await;
+    let mut options = keyspace.options(Arc::default());
+    options.keyspace.push_str("_restored");
+    let name = &options.keyspace;
+    init_for_restore(&options, &replication().await)
+        .await
+        .expect("a schema");
+
+    for (key, rows) in [("created_at", 1), ("finished", 0)] {
+        let table = format!("{name}.meta WHERE k = '{key}'");
+        assert_eq!(keyspace.count(&table).await, rows, "{key}");
+    }
+    keyspace.run(&[&format!("DROP KEYSPACE {name}")]).await;
 }

@@ -15,6 +15,20 @@ async fn looked_up(server: &TestServer, name: &str) -> Option<AddressEntry> {
     lookup.expect("an answer").map(|lookup| lookup.entry)
 }
 
+/// Changes an address row, and nothing else.
+fn overwrite_row(cluster: &TestCluster, name: &str, entry: &AddressEntry) {
+    let later = cluster.clock.wall().after(Duration::from_secs(1));
+    cluster.model.query(
+        Cql::PutAddress.text(),
+        &[
+            CqlValue::Text("example.org".to_owned()),
+            CqlValue::Text(name.to_owned()),
+            CqlValue::Blob(entry.encode()),
+            CqlValue::BigInt(later.as_micros().cast_signed()),
+        ],
+    );
+}
+
 #[tokio::test]
 async fn a_recipient_costs_one_request_if_it_is_the_first_account_of_its_address() {
     let cluster = TestCluster::new(1, Layout::SINGLE);
@@ -148,25 +162,35 @@ async fn a_scrub_finds_an_address_that_an_older_node_has_changed_too_late() {
         id: AccountId::from_key([7; 16]),
         generation: 2,
     };
-    let later = cluster
-        .clock
-        .wall()
-        .after(Duration::from_secs(1))
-        .as_micros();
-    cluster.model.query(
-        Cql::PutAddress.text(),
-        &[
-            CqlValue::Text("example.org".to_owned()),
-            CqlValue::Text("ann".to_owned()),
-            CqlValue::Blob(entry.encode()),
-            CqlValue::BigInt(later.cast_signed()),
-        ],
-    );
+    overwrite_row(&cluster, "ann", &entry);
 
     for outdated in [1, 0] {
         let report = scrub(&server).await;
-        assert_eq!(report.get(Count::RenewedCopies), outdated);
+        assert_eq!(report.get(Count::MarksFixed), outdated);
         assert_eq!(report.get(Count::Directories), 1, "an alias has no mailbox");
         assert_eq!(looked_up(&server, "ann").await.as_ref(), Some(&entry));
+    }
+}
+
+#[tokio::test]
+async fn after_a_restore_the_address_row_decides_until_it_has_confirmed_the_mark() {
+    let cluster = TestCluster::new(1, Layout::SINGLE);
+    let setup = cluster.server(0).await;
+    setup.account("ann").await;
+    setup.account("bob").await;
+
+    // The snapshot of the row is later than that of the mark.
+    let entry = AddressEntry::Removed { generation: 1 };
+    overwrite_row(&cluster, "ann", &entry);
+    let [key, time] = ["created_at", "7"].map(|text| CqlValue::Text(text.to_owned()));
+    cluster
+        .model
+        .query(Cql::PutMeta.text(), &[key, time, CqlValue::BigInt(7)]);
+
+    let server = cluster.server(0).await;
+    assert_eq!(looked_up(&server, "ann").await, Some(entry));
+    for requests in [4, 1] {
+        let look_up = async { assert!(looked_up(&server, "bob").await.is_some()) };
+        assert_eq!(server.cost(look_up).await, requests);
     }
 }
