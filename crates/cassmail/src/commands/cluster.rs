@@ -202,7 +202,8 @@ pub(crate) async fn finish_upgrade(target: &Target, dead: &[uuid::Uuid]) -> Outc
     let mut done = Ok(());
     if !store.is_upgrade_finished() {
         print::data(format!(
-            "looking for nodes of older versions, which takes {} seconds",
+            "looking for nodes of older versions, which takes {} seconds; then reading all \
+             addresses",
             FIRST_HEARTBEAT_TIMEOUT.as_secs()
         ));
         done = store.finish_upgrade(dead).await;

@@ -214,8 +214,14 @@ impl Core {
     ) -> StoreResult<u64> {
         let rows = account.map(|(profile, credentials)| (profile.encode(), credentials.encode()));
         let ((profile, credentials), now) = (rows.unwrap_or_default(), self.later_than(None));
-        self.index_new_targets(verb, &Referrer::Account(id), &before.profile, &profile)
-            .await?;
+        self.index_new_targets(
+            verb,
+            Fallback::Allowed,
+            &Referrer::Account(id),
+            &before.profile,
+            &profile,
+        )
+        .await?;
 
         let credentials = before.credentials.put(credentials, now);
         let generation = generation_of(&credentials.base, credentials.at);

@@ -212,7 +212,7 @@ impl Core {
         let at = write.at;
         if entry.is_in_use() {
             let referrer = Referrer::Alias(address.clone());
-            self.index_new_targets(verb, &referrer, &address_row.cells, &write.base)
+            self.index_new_targets(verb, fallback, &referrer, &address_row.cells, &write.base)
                 .await?;
             self.put_name(verb, address, &entry, at).await?;
         }

@@ -11,6 +11,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::record_cells::{RecordCells, RecordWrite};
 use crate::error::Verb;
+use crate::heal::breaker::Fallback;
 use crate::rows::{BoundRow, Micros, row};
 use crate::statements::Cql;
 
@@ -182,7 +183,7 @@ impl Core {
         };
         let write = write.map_err(|kind| StoreError::new(kind, verb))?;
         if let Some(referrer) = &location.referrer {
-            self.index_new_targets(verb, referrer, &cells, &write.base)
+            self.index_new_targets(verb, Fallback::Allowed, referrer, &cells, &write.base)
                 .await?;
         }
         self.write_record(verb, location.statements(write)).await?;

@@ -20,9 +20,10 @@ use super::record_writes::{PROFILES, RecordLocation};
 use super::small_records::row_of;
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
-use crate::cluster::session::CqlChange;
+use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::concurrency::{try_each, try_run_all};
 use crate::error::Verb;
+use crate::heal::breaker::Fallback;
 use crate::rows::{BoundRow, row};
 use crate::statements::Cql;
 
@@ -129,18 +130,21 @@ impl Core {
     pub(super) async fn index_new_targets(
         &self,
         verb: Verb,
+        fallback: Fallback,
         referrer: &Referrer,
         old: &RecordCells,
         new: &[u8],
     ) -> StoreResult<()> {
         let old_rows = TargetRow::all_of(referrer, &old.row().unwrap_or_default());
         let new_rows = TargetRow::all_of(referrer, new);
-        self.put_targets(verb, &(&new_rows - &old_rows)).await
+        self.put_targets(verb, fallback, &(&new_rows - &old_rows))
+            .await
     }
 
     pub(crate) async fn put_targets(
         &self,
         verb: Verb,
+        fallback: Fallback,
         rows: &BTreeSet<TargetRow>,
     ) -> StoreResult<()> {
         let now = self.later_than(None);
@@ -157,7 +161,13 @@ impl Core {
         let writes = partitions
             .values()
             .flat_map(|statements| statements.chunks(MAX_BATCH_ROWS))
-            .map(|batch| self.write_record(verb, batch.to_vec()))
+            .map(|batch| async move {
+                let deadline = self.session.deadline(CHANGE_TIMEOUT);
+                self.session
+                    .change_or_fall_back(fallback, verb, deadline, batch.to_vec())
+                    .await
+                    .map(drop)
+            })
             .collect();
         try_each(MAX_CONCURRENT_REQUESTS, writes).await
     }

@@ -15,6 +15,7 @@ use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::slices::{BEFORE_ALL, MAX_TOKEN, Slice, SliceSize, Span};
 use crate::error::Verb;
+use crate::heal::breaker::Fallback;
 use crate::statements::Cql;
 
 const SLICE_SIZE: SliceSize = SliceSize {
@@ -53,7 +54,7 @@ impl Core {
                     .await
                 {
                     Ok(slice) => {
-                        self.put_targets(verb, &BTreeSet::from_iter(slice.rows))
+                        self.put_targets(verb, Fallback::Refused, &BTreeSet::from_iter(slice.rows))
                             .await?;
                         from = slice.end;
                         span.widen();

@@ -13,6 +13,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
 use crate::directory::target_index::{TargetRow, decode_referrer};
 use crate::directory::target_walk::TargetSource;
+use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, octets, row};
 use crate::statements::Cql;
 
@@ -55,7 +56,10 @@ impl Run<'_> {
                 .add(Count::TargetsMissing, octets(missing.len()));
 
             if self.may_fix() {
-                let added = self.core.put_targets(SCRUB, &missing).await;
+                let added = self
+                    .core
+                    .put_targets(SCRUB, Fallback::Refused, &missing)
+                    .await;
                 if self.done(&added) {
                     self.report.add(Count::TargetsAdded, octets(missing.len()));
                 }
