@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_simulation::cassandra::Layout;
-use cassmail_store::{Accounts, Maildrops};
+use cassmail_store::{Accounts, Maildrops, Store as _};
 
 use crate::support::{STORE_TIMEOUT, TestCluster, TestServer};
 
@@ -185,4 +185,35 @@ async fn other_listings_do_not_make_an_open_session_dearer() {
 
     let read = async { assert_eq!(server.read(alice, id).await.expect("a body"), 100) };
     assert_eq!(server.cost(read).await, 1);
+}
+
+#[tokio::test]
+async fn a_mailbox_that_keeps_two_weeks_of_mail_is_no_dearer_after_two_years() {
+    let (cluster, setup) = single_node().await;
+    let alice = setup.account("alice").await;
+    setup.store.close().await.expect("closed");
+
+    let mut kept = Vec::new();
+    let mut costs = Vec::new();
+    for _fortnight in 0..52 {
+        // Two years of heartbeats would take too long, so a node runs only while it has work.
+        let server = cluster.server(0).await;
+        let old = std::mem::take(&mut kept);
+        server.list(alice).await.expect("a listing");
+        server.remove(alice, old).await;
+        for _ in 0..70 {
+            kept.push(server.deliver(&[alice], 100).await);
+        }
+        cluster.pass(Duration::from_mins(43)).await;
+
+        let poll = async { assert_eq!(server.list(alice).await.expect("a listing"), kept) };
+        costs.push(server.cost(poll).await);
+        server.store.close().await.expect("closed");
+        cluster.pass(Duration::from_hours(14 * 24)).await;
+    }
+
+    // The directory and one bucket, unless a writer has left its bucket by chance.
+    for quarter in costs.chunks(6) {
+        assert_eq!(quarter.iter().min(), Some(&2), "{costs:?}");
+    }
 }
