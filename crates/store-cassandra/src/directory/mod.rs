@@ -9,6 +9,7 @@ mod adoption;
 mod audit;
 mod domain_version;
 pub(crate) mod lookup;
+pub(crate) mod name_lists;
 pub(crate) mod record_cells;
 mod record_writes;
 mod small_records;

@@ -14,7 +14,7 @@ use cassmail_store::directory::{AddressEntry, Profile, Referrer, TargetPattern};
 use cassmail_store::{Feature, StoreResult};
 use uuid::Uuid;
 
-use super::accounts::{SHARDS, shard_of};
+use super::name_lists::{SHARDS, shard_of};
 use super::record_cells::RecordCells;
 use super::record_writes::{PROFILES, RecordLocation};
 use super::small_records::row_of;

@@ -7,7 +7,7 @@ use super::suspects::{Checker, Suspicion, SuspicionState};
 use super::{Count, MAX_CONCURRENT_CHECKS, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::concurrency::run_each;
-use crate::directory::accounts::{kind_of, shard_of};
+use crate::directory::name_lists::{kind_of, shard_of};
 use crate::directory::record_cells::RecordColumns;
 use crate::directory::target_walk::{AddressCells, TargetSource};
 use crate::rows::{Micros, row};
