@@ -81,6 +81,13 @@ impl Lifecycle {
     }
 }
 
+/// The ID and the generation of a new account, and what is stored under that ID so far.
+pub(super) struct AccountPlace {
+    id: AccountId,
+    generation: u64,
+    row: AccountRow,
+}
+
 /// An address row.
 pub(super) struct AddressRow {
     pub(super) entry: Option<AddressEntry>,
@@ -254,15 +261,42 @@ impl Core {
             Some(AddressEntry::Alias { .. }) => return Err(conflict(verb)),
             Some(AddressEntry::Removed { .. }) | None => {}
         }
-        let generation = address_row
+
+        let mut generation = address_row
             .entry
             .as_ref()
-            .map_or(0, AddressEntry::generation)
-            + 1;
-        let id = AccountId::of(&new.address, generation);
-        let account = (&new.profile(), &new.credentials);
-        self.create_generation(verb, &new.address, &address_row, (id, generation), account)
-            .await
+            .map_or(0, AddressEntry::generation);
+        loop {
+            generation += 1;
+            let id = AccountId::of(&new.address, generation);
+            let place = self.account_place(verb, id, generation).await?;
+            if place.row.lifecycle < Some(Lifecycle::Settled) {
+                let account = (&new.profile(), &new.credentials);
+                return self
+                    .create_generation(verb, &new.address, &address_row, place, account)
+                    .await;
+            }
+
+            // That mailbox has had an owner. Either another node was faster, or a restore has
+            // brought an older address row back.
+            if self.address_row_everywhere(verb, &new.address).await?.entry != address_row.entry {
+                return self.repeat_of(verb, id, &new.credentials).await;
+            }
+        }
+    }
+
+    pub(super) async fn account_place(
+        &self,
+        verb: Verb,
+        id: AccountId,
+        generation: u64,
+    ) -> StoreResult<AccountPlace> {
+        let row = self.account_row(verb, id).await?;
+        Ok(AccountPlace {
+            id,
+            generation,
+            row,
+        })
     }
 
     /// Creates an account: the durable steps in their order.
@@ -271,13 +305,14 @@ impl Core {
         verb: Verb,
         address: &Address,
         address_row: &AddressRow,
-        (id, generation): (AccountId, u64),
+        place: AccountPlace,
         account: (&Profile, &Credentials),
     ) -> StoreResult<AccountId> {
+        let AccountPlace { id, generation, .. } = place;
         let may_mark = self.all_nodes_know(Feature::LargeClusters);
-        let before = self.account_row(verb, id).await?;
+
         self.put_lifecycle(verb, id, Lifecycle::Born).await?;
-        let put = self.put_account(verb, id, &before, Some(account));
+        let put = self.put_account(verb, id, &place.row, Some(account));
         let ((), written) = try_join(self.open_first_bucket(verb, id), put).await?;
         let entry = (AddressEntry::Account { id, generation }, Fallback::Refused);
         self.change_address(verb, address, address_row, entry)

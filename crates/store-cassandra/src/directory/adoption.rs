@@ -35,7 +35,8 @@ impl Core {
                 Some(_),
             ) => {
                 let account = (&profile, &credentials);
-                self.create_generation(verb, address, &address_row, (id, generation), account)
+                let place = self.account_place(verb, id, generation).await?;
+                self.create_generation(verb, address, &address_row, place, account)
                     .await
                     .map(drop)
             }
@@ -80,8 +81,9 @@ impl Core {
         {
             let account = (profile, credentials);
             let Some(account_row) = self.existing_account(verb, *id).await? else {
+                let place = self.account_place(verb, *id, *generation).await?;
                 return self
-                    .create_generation(verb, address, &address_row, (*id, *generation), account)
+                    .create_generation(verb, address, &address_row, place, account)
                     .await
                     .map(drop);
             };

@@ -194,3 +194,25 @@ async fn after_a_restore_the_address_row_decides_until_it_has_confirmed_the_mark
         assert_eq!(server.cost(look_up).await, requests);
     }
 }
+
+#[tokio::test]
+async fn a_restored_address_row_gives_no_new_account_the_mailbox_of_another() {
+    let cluster = TestCluster::new(1, Layout::SINGLE);
+    let server = cluster.server(0).await;
+    for _ in 0..2 {
+        server.account("ann").await;
+        server.store.remove_account(address("ann")).await.unwrap();
+    }
+    let third = server.account("ann").await;
+    let mail = server.deliver(&[third], 100).await;
+    server
+        .store
+        .rename_account(address("ann"), address("bea"))
+        .await
+        .unwrap();
+    overwrite_row(&cluster, "ann", &AddressEntry::Removed { generation: 1 });
+
+    let successor = server.account("ann").await;
+    assert_eq!(server.list(successor).await.unwrap(), []);
+    assert_eq!(server.list(third).await.unwrap(), [mail]);
+}
