@@ -313,5 +313,7 @@ async fn prepare_one(
         error => OpenError::other("prepare a statement")(error),
     })?;
     prepared.set_is_idempotent(true);
+    // Each statement names its columns, and no migration changes the type of a column.
+    prepared.set_use_cached_result_metadata(true);
     Ok(prepared)
 }
