@@ -184,7 +184,13 @@ pub(crate) async fn migrate_schema(target: &Target, consent: Consent) -> Outcome
 }
 
 fn advise_to_finish(migration: &Migration) {
-    if !migration.is_finished {
+    if migration.is_finished {
+        return;
+    }
+
+    if migration.oldest >= migration.needed {
+        print::data("the upgrade is not finished; run: cassmail store migrate --finish");
+    } else {
         print::data(format!(
             "the version of schema {} can still start; when all nodes run this version: \
              cassmail store migrate --finish",
