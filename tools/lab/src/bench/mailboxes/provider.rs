@@ -22,7 +22,9 @@ use crate::bench::place::{Place, free_ports};
 /// Time limit for each step of filling, and for the check.
 const STEP_TIMEOUT: Duration = Duration::from_hours(2);
 
-const ACCOUNTS_PER_IMPORT: u32 = 50_000;
+/// One import alone does not keep Cassandra busy.
+const CONCURRENT_IMPORTS: u32 = 5;
+const ACCOUNTS_PER_STEP: u32 = 50_000;
 
 /// Cassandra has no compaction left if it needs less processor time than this in a second.
 const IDLE_CPU: Duration = Duration::from_millis(100);
@@ -97,12 +99,10 @@ impl Provider {
 
     /// Creates the accounts, lets each one log in, and delivers the mail that is kept.
     pub(super) fn fill(&self) -> Result<()> {
-        for first in (1..=self.mailboxes).step_by(ACCOUNTS_PER_IMPORT as usize) {
-            let last = self.mailboxes.min(first + ACCOUNTS_PER_IMPORT - 1);
+        for first in (1..=self.mailboxes).step_by(ACCOUNTS_PER_STEP as usize) {
+            let last = self.mailboxes.min(first + ACCOUNTS_PER_STEP - 1);
             say(&format!("accounts {first} to {last}"));
-            let file = self.place.path().join("accounts.csv");
-            let file = write_passwords(&file, (first..=last).map(address), PASSWORD)?;
-            self.run(&["account", "import", &file])?;
+            self.import(&(first..=last))?;
         }
 
         // They sort after all accounts, which is the worst case for their list.
@@ -133,6 +133,25 @@ impl Provider {
         self.generator
             .deliver(&[target.smtp], &words, STEP_TIMEOUT)
             .map(drop)
+    }
+
+    fn import(&self, numbers: &RangeInclusive<u32>) -> Result<()> {
+        thread::scope(|scope| {
+            let mut imports = Vec::new();
+            for part in 0..CONCURRENT_IMPORTS {
+                let share = numbers
+                    .clone()
+                    .filter(|number| number % CONCURRENT_IMPORTS == part);
+                let file = self.place.path().join(format!("accounts-{part}.csv"));
+                let file = write_passwords(&file, share.map(address), PASSWORD)?;
+                let command = self.nodes.command(0, &["account", "import", &file])?;
+                imports.push(scope.spawn(|| output(command)));
+            }
+
+            imports
+                .into_iter()
+                .try_for_each(|import| import.join().expect("an import does not panic").map(drop))
+        })
     }
 
     /// Writes the memtables to disk, and waits for the compactions.
