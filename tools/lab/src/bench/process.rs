@@ -34,6 +34,20 @@ pub(super) fn set_timer_slack(process: u32, slack: Duration) -> Result<()> {
     Ok(())
 }
 
+/// Starts processes that inherit a timer slack. In the main thread, this needs no root.
+pub(super) fn with_timer_slack<T>(slack: Duration, start: impl FnOnce() -> Result<T>) -> Result<T> {
+    let set = |slack: Duration| {
+        fs::write("/proc/self/timerslack_ns", slack.as_nanos().to_string())
+            .context("cannot set the timer slack")
+    };
+
+    set(slack)?;
+    let started = start();
+    // Zero restores the default.
+    set(Duration::ZERO)?;
+    started
+}
+
 /// Runs a program to its end; fails at the time limit or if the program fails.
 pub(super) fn complete(
     name: &str,

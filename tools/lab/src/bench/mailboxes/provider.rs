@@ -18,9 +18,13 @@ use crate::bench::generator::{Generator, PASSWORD};
 use crate::bench::loads::Loads;
 use crate::bench::people::{CHEAP_LOGINS, accounts, address, write_passwords};
 use crate::bench::place::{Place, free_ports};
+use crate::bench::process::with_timer_slack;
 
 /// Time limit for each step of filling, and for the check.
 const STEP_TIMEOUT: Duration = Duration::from_hours(2);
+
+/// As the manual's page on sizing recommends for Cassandra.
+const TIMER_SLACK: Duration = Duration::from_micros(500);
 
 /// One import alone does not keep Cassandra busy.
 const CONCURRENT_IMPORTS: u32 = 5;
@@ -55,7 +59,7 @@ impl Provider {
             "--accounts needs at least {min_mailboxes}"
         );
 
-        let ring = Ring::start(net, "1x1", workload.start)?;
+        let ring = with_timer_slack(TIMER_SLACK, || Ring::start(net, "1x1", workload.start))?;
         let site = Site {
             ring: &ring,
             keyspace: "bench",
