@@ -80,8 +80,8 @@ struct ScaleWorkload {
 }
 
 const WHOLE: ScaleWorkload = ScaleWorkload {
-    mailboxes: 5_000,
-    spare_mailboxes: 1_000,
+    mailboxes: 1_000,
+    spare_mailboxes: 200,
     warm_ups: 2,
     warm_up_seconds: 30,
     idle_checks: 45,
