@@ -79,6 +79,13 @@ impl Driver {
         rows_of(self.session.query_unpaged(statement, ()).await)
     }
 
+    fn local_replicas(&self) -> Option<usize> {
+        let state = self.session.get_cluster_state();
+        replicas_of(&state, &self.options.keyspace)?
+            .get(&self.options.data_center)
+            .copied()
+    }
+
     fn replica_nodes(&self) -> ReplicaNodes {
         let (state, centers) = (self.session.get_cluster_state(), self.data_centers());
         let nodes = state.get_nodes_info().iter();
@@ -132,6 +139,7 @@ impl Connection for Driver {
     ) -> BoxFuture<'a, Result<Page, ExecutionError>> {
         Box::pin(async move {
             let mut statement = self.statement(cql, profile);
+            self.speculation.set_replicas(self.local_replicas());
             let sent_at = self.options.clock.now();
             let (result, next) = match paging {
                 Paging::Off => (

@@ -2,9 +2,9 @@
 //!
 //! That helps against one slow node. When all are slow, it would double the reads of a cluster that
 //! is already overloaded. So the delay is a multiple of the median latency, which a minority of
-//! slow nodes does not move.
+//! slow nodes does not move. And with one replica, the second node would only ask the slow one.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use scylla::policies::speculative_execution::{Context, SpeculativeExecutionPolicy};
@@ -24,12 +24,14 @@ const STEP_DIVISOR: u64 = 16;
 #[derive(Debug)]
 pub(crate) struct Speculation {
     delay_micros: AtomicU64,
+    has_one_replica: AtomicBool,
 }
 
 impl Default for Speculation {
     fn default() -> Self {
         Self {
             delay_micros: AtomicU64::new(MIN_DELAY_MICROS),
+            has_one_replica: AtomicBool::new(false),
         }
     }
 }
@@ -50,6 +52,16 @@ impl Speculation {
         let _ = self.delay_micros.fetch_update(order, order, step);
     }
 
+    /// Takes the number of replicas in the local data center, if it is known.
+    pub(crate) fn set_replicas(&self, replicas: Option<usize>) {
+        self.has_one_replica
+            .store(replicas == Some(1), Ordering::Relaxed);
+    }
+
+    fn second_reads(&self) -> usize {
+        usize::from(!self.has_one_replica.load(Ordering::Relaxed))
+    }
+
     fn delay(&self) -> Duration {
         Duration::from_micros(self.delay_micros.load(Ordering::Relaxed))
     }
@@ -57,7 +69,7 @@ impl Speculation {
 
 impl SpeculativeExecutionPolicy for Speculation {
     fn max_retry_count(&self, _: &Context) -> usize {
-        1
+        self.second_reads()
     }
 
     fn retry_interval(&self, _: &Context) -> Duration {
@@ -101,5 +113,14 @@ mod tests {
         }
         let mean = waited / u32::try_from(READS).unwrap();
         assert!(mean < Duration::from_millis(60), "{mean:?}");
+    }
+
+    #[test]
+    fn the_only_replica_gets_no_read_twice() {
+        let speculation = Speculation::default();
+        for (replicas, second_reads) in [(None, 1), (Some(1), 0), (Some(3), 1)] {
+            speculation.set_replicas(replicas);
+            assert_eq!(speculation.second_reads(), second_reads);
+        }
     }
 }
