@@ -204,14 +204,26 @@ impl Core {
     }
 
     /// Replaces the account that was read, in both tables; with none, its cells are emptied.
-    /// Returns the generation of the credentials.
     pub(super) async fn put_account(
         &self,
         verb: Verb,
         id: AccountId,
         before: &AccountRow,
         account: Option<(&Profile, &Credentials)>,
-    ) -> StoreResult<u64> {
+    ) -> StoreResult<()> {
+        let (change, _) = self.prepare_account(verb, id, before, account).await?;
+        self.write_record(verb, change).await
+    }
+
+    /// Does what has to precede [`Self::put_account`]. Returns its statements, and the generation
+    /// of the credentials.
+    pub(super) async fn prepare_account(
+        &self,
+        verb: Verb,
+        id: AccountId,
+        before: &AccountRow,
+        account: Option<(&Profile, &Credentials)>,
+    ) -> StoreResult<(CqlChange, u64)> {
         let rows = account.map(|(profile, credentials)| (profile.encode(), credentials.encode()));
         let ((profile, credentials), now) = (rows.unwrap_or_default(), self.later_than(None));
         self.index_new_targets(
@@ -235,8 +247,7 @@ impl Core {
         if self.all_nodes_know(Feature::AccountCopies) {
             change.extend(mark_as_copied(id));
         }
-        self.write_record(verb, change).await?;
-        Ok(generation)
+        Ok((change, generation))
     }
 
     /// Compares the copy of an account with the original. Before the upgrade is finished, there is

@@ -240,6 +240,19 @@ impl Core {
         id: AccountId,
         lifecycle: Lifecycle,
     ) -> StoreResult<()> {
+        self.put_lifecycle_with(verb, id, lifecycle, CqlChange::new())
+            .await
+    }
+
+    /// Sets the lifecycle in one mutation with another change of the same account.
+    async fn put_lifecycle_with(
+        &self,
+        verb: Verb,
+        id: AccountId,
+        lifecycle: Lifecycle,
+        other: CqlChange,
+    ) -> StoreResult<()> {
+        let change = [lifecycle.change(id), other].concat();
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         // Before the point of acceptance the state must be known everywhere, or nothing is begun.
         let fallback = match lifecycle {
@@ -247,7 +260,7 @@ impl Core {
             Lifecycle::Settled | Lifecycle::Gone => Fallback::Allowed,
         };
         self.session
-            .change_or_fall_back(fallback, verb, deadline, lifecycle.change(id))
+            .change_or_fall_back(fallback, verb, deadline, change)
             .await
             .map(drop)
     }
@@ -311,18 +324,25 @@ impl Core {
         let AccountPlace { id, generation, .. } = place;
         let may_mark = self.all_nodes_know(Feature::LargeClusters);
 
-        self.put_lifecycle(verb, id, Lifecycle::Born).await?;
-        let put = self.put_account(verb, id, &place.row, Some(account));
-        let ((), written) = try_join(self.open_first_bucket(verb, id), put).await?;
+        let [bucket, bucket_is_everywhere] = self.first_bucket_steps(id);
+        let (mut born, written) = self
+            .prepare_account(verb, id, &place.row, Some(account))
+            .await?;
+        born.push(bucket);
+        self.put_lifecycle_with(verb, id, Lifecycle::Born, born)
+            .await?;
+
         let entry = (AddressEntry::Account { id, generation }, Fallback::Refused);
         self.change_address(verb, address, address_row, entry)
             .await?;
 
-        let mut settled = Lifecycle::Settled.change(id);
+        let mut settled = vec![bucket_is_everywhere];
         if may_mark && (id, generation) == (first_account(address), 1) {
             settled.extend(self.confirmation(id));
         }
-        let _ = self.write_record(verb, settled).await;
+        let _ = self
+            .put_lifecycle_with(verb, id, Lifecycle::Settled, settled)
+            .await;
 
         // Somebody may have changed the password already.
         if self.account_row(verb, id).await?.credentials.generation() == written {

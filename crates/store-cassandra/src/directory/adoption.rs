@@ -53,7 +53,6 @@ impl Core {
                 let account_row = self.required_account(verb, id).await?;
                 self.put_account(verb, id, &account_row, Some((&profile, &credentials)))
                     .await
-                    .map(drop)
             }
             (_, Some(entry)) => {
                 self.change_address(verb, address, &address_row, (entry, Fallback::Refused))

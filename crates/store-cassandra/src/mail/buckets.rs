@@ -18,12 +18,12 @@ use scylla::value::CqlTimeuuid;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
-use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
+use crate::cluster::session::Deadline;
 use crate::directory::accounts::Lifecycle;
 use crate::error::Verb;
 use crate::heal::breaker::{Fallback, Reach};
 use crate::mail::bucket_rotation::{BucketRotation, RotationStep};
-use crate::rows::{Micros, id_of, row};
+use crate::rows::{BoundRow, Micros, id_of, row};
 use crate::statements::Cql;
 
 /// A bucket that is older than this is left, however few rows it has.
@@ -264,15 +264,16 @@ impl Core {
         Duration::from_micros(age) > MAX_BUCKET_AGE
     }
 
-    pub(crate) async fn open_first_bucket(
-        &self,
-        verb: Verb,
-        account: AccountId,
-    ) -> StoreResult<()> {
-        let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        let how = (deadline, Fallback::Refused);
-        self.open_bucket(verb, how, account, None).await?;
-        Ok(())
+    /// The two steps of [`Self::list_bucket`] for the first bucket of an account, which its
+    /// creation writes with its own steps. The first must reach all data centers before the second.
+    pub(crate) fn first_bucket_steps(&self, account: AccountId) -> [(Cql, BoundRow); 2] {
+        let bucket = self.current_buckets.mint_above(None, self.clock().wall());
+        [false, true].map(|everywhere| {
+            (
+                Cql::PutBucket,
+                row![account, bucket, everywhere, Micros::of(bucket)],
+            )
+        })
     }
 
     /// Opens a bucket above the newest one.

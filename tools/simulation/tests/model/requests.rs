@@ -158,12 +158,12 @@ async fn a_maildrop_that_was_emptied_is_cheap_again_after_an_hour() {
 }
 
 #[tokio::test]
-async fn a_new_account_costs_twelve_requests() {
+async fn a_new_account_costs_nine_requests() {
     let (_, server) = single_node().await;
     let create = async {
         server.account("alice").await;
     };
-    assert_eq!(server.cost(create).await, 12);
+    assert_eq!(server.cost(create).await, 9);
 }
 
 #[tokio::test]
