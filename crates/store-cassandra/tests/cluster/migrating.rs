@@ -16,6 +16,8 @@ const SCHEMA_3: [&str; 3] = [
     include_str!("../../src/schema/0003_nodes.cql"),
 ];
 
+const LAST_RELEASED_SCHEMA: usize = 20;
+
 fn options(name: &str) -> Options {
     let keyspace = format!("migrate_{name}_{}", std::process::id());
     let clock = Arc::new(OffsetClock::default());
@@ -37,14 +39,14 @@ async fn make_older(options: &Options) {
     make(options, all, 2).await;
 }
 
-/// The schema files in their order, without the last one.
+/// The schema files of the last release, in their order.
 fn files_before() -> Vec<String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/schema");
     let files = std::fs::read_dir(folder).expect("the schema");
     let mut files: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
     files.retain(|file| file.extension().is_some_and(|end| end == "cql"));
     files.sort();
-    files.pop();
+    files.truncate(LAST_RELEASED_SCHEMA);
     let read = |file| std::fs::read_to_string(file).expect("a schema file");
     files.into_iter().map(read).collect()
 }
