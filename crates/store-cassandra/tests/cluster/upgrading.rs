@@ -283,5 +283,4 @@ async fn a_keyspace_for_a_restore_has_its_own_age_and_finishes_no_upgrade() {
         let table = format!("{name}.meta WHERE k = '{key}'");
         assert_eq!(keyspace.count(&table).await, rows, "{key}");
     }
-    keyspace.run(&[&format!("DROP KEYSPACE {name}")]).await;
 }
