@@ -186,6 +186,11 @@ async fn random_statements_have_the_same_results_on_the_model_and_on_a_node() {
         cluster,
         time,
     };
+
+    // Only `store init` writes this row, with the time at which it runs.
+    let delete = "DELETE FROM meta WHERE k = 'created_at'";
+    both.session.query_unpaged(delete, ()).await.expect(delete);
+
     let run = std::panic::AssertUnwindSafe(both.run(&options.keyspace));
     let result = run.catch_unwind().await;
     let drop = format!("DROP KEYSPACE {}", options.keyspace);
