@@ -21,8 +21,8 @@ const MAX_CONCURRENT_READS: usize = 32;
 const ACCOUNT: i8 = 1;
 const ALIAS: i8 = 0;
 
-/// This many names are read of each shard at once to find aliases among them: an account then costs
-/// 30 bytes, and no read of its address row.
+/// Page size for each shard in a search for aliases. It is large because skipping an account is
+/// cheap: its name takes 30 bytes, and its address row is not read.
 const ALIAS_SEARCH_PAGE_SIZE: usize = 5000;
 
 /// The kind of an address in use, for the list of its domain.
@@ -48,7 +48,8 @@ impl Core {
         entry: &AddressEntry,
         at: Micros,
     ) -> StoreResult<()> {
-        let (domain, local) = (address.domain().as_str(), address.local().as_str());
+        let domain = address.domain().as_str();
+        let local = address.local().as_str();
         let change = if entry.is_in_use() {
             let kind = kind_of(entry);
             (Cql::PutName, row![domain, shard_of(local), local, kind, at])
@@ -140,7 +141,7 @@ impl Core {
         for listed in read.names.chunks(MAX_CONCURRENT_READS) {
             let reads = listed
                 .iter()
-                .map(|one| self.is_account_name(verb, domain, one));
+                .map(|name| self.is_account_name(verb, domain, name));
             let kinds = try_run_all(MAX_CONCURRENT_READS, reads.collect::<Vec<_>>()).await?;
             for ((name, _), is_account) in listed.iter().zip(kinds) {
                 if let Some(is_account) = is_account {

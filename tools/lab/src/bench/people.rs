@@ -18,7 +18,8 @@ pub(super) const CHEAP_LOGINS: &str =
 
 /// The value of the generator's `--to` or `--login` for the accounts with these numbers.
 pub(super) fn accounts(numbers: &RangeInclusive<u32>) -> String {
-    let (first, count) = (numbers.start(), numbers.clone().count());
+    let first = numbers.start();
+    let count = numbers.clone().count();
     format!("user{{n}}@example.org --first {first} --users {count}")
 }
 

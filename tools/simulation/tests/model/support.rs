@@ -232,7 +232,8 @@ pub(crate) fn noise(bytes: usize) -> Bytes {
 pub(crate) async fn scrub(server: &TestServer) -> ScrubReport {
     let options = server.client.options();
     let scrub = Scrub::open_on(server.client.connection(), &options).await;
-    let (scrub, mut go_on) = (scrub.expect("a scrub"), |_| ControlFlow::Continue(()));
+    let scrub = scrub.expect("a scrub");
+    let mut go_on = |_| ControlFlow::Continue(());
     let report = scrub.run(ScrubOptions::default(), &mut go_on).await;
     scrub.close().await;
     report.expect("a report")
