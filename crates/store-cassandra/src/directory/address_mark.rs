@@ -8,7 +8,7 @@
 //!
 //! Older versions revoke no marks, so none is confirmed before the upgrade is finished. And the
 //! snapshots of mark and row can be of different times, so a restore makes all confirmations void:
-//! each has the time at which its keyspace was created.
+//! each has the time at which its keyspace was created or restored.
 
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::directory::AddressEntry;
@@ -57,7 +57,8 @@ impl Core {
     pub(super) fn address_mark(&self, head: &MailboxHead) -> AddressMark {
         match head.address_mark {
             Some(REVOKED) => AddressMark::Revoked,
-            Some(value) if value == self.keyspace_created_at() => AddressMark::Confirmed,
+            // A node that has started since may know of a later time.
+            Some(value) if value >= self.keyspace_created_at() => AddressMark::Confirmed,
             _ => AddressMark::Unknown,
         }
     }

@@ -1,5 +1,7 @@
 //! Records that the actual replicas are complete, once a repair has made them so.
 
+use scylla::statement::Consistency;
+
 use super::record::ReplicaCounts;
 use super::stored;
 use crate::check::repairs::repaired_permille_since;
@@ -56,6 +58,11 @@ pub async fn confirm_replicas(
                 return Err(ConfirmError::NotRepaired(permille / 10));
             }
         }
+    }
+
+    // Other tools restore in place, without `init`. A loss can be accepted while nodes are down.
+    if evidence == RepairEvidence::Operator {
+        schema::void_address_marks(&session, options, Some(Consistency::One)).await?;
     }
 
     // Servers may know of changes that they could not store. Only a new record overrules those.

@@ -209,8 +209,7 @@ async fn create(
             .await?
             .is_none();
     if is_new || first_record == FirstRecord::Empty {
-        let now = options.clock.wall().as_secs();
-        raise_number(&session, &options.keyspace, upgrade::CREATED_AT, now).await?;
+        void_address_marks(&session, options, None).await?;
     }
 
     // No older program has used a new keyspace.
@@ -489,19 +488,35 @@ fn is_temporary(error: &ExecutionError) -> bool {
 
 /// Raises one of the stored versions to that of this program.
 async fn write_version(session: &Session, keyspace: &str, key: &str) -> Result<(), OpenError> {
-    raise_number(session, keyspace, key, octets(FILES.len())).await
+    raise_number(session, keyspace, key, octets(FILES.len()), None).await
+}
+
+/// Makes nodes that start later ignore the address marks that were confirmed before now.
+pub(crate) async fn void_address_marks(
+    session: &Session,
+    options: &Options,
+    level: Option<Consistency>,
+) -> Result<(), OpenError> {
+    let now = options.clock.wall().as_secs();
+    raise_number(session, &options.keyspace, upgrade::CREATED_AT, now, level).await
 }
 
 /// Writes a number into the table `meta`. It is its own timestamp, so the greatest one stays.
+/// Without a level, that of the session applies.
 async fn raise_number(
     session: &Session,
     keyspace: &str,
     key: &str,
     number: u64,
+    level: Option<Consistency>,
 ) -> Result<(), OpenError> {
     const WRITE: &str = "write the version of the schema";
     let put = session.prepare(Cql::PutMeta.text_in(keyspace)).await;
-    let put = put.map_err(OpenError::other(WRITE))?;
+    let mut put = put.map_err(OpenError::other(WRITE))?;
+    if let Some(level) = level {
+        put.set_consistency(level);
+    }
+
     let row = (key, number.to_string(), bigint(number));
     let written = session.execute_unpaged(&put, row).await;
     written.map_err(OpenError::other(WRITE))?;

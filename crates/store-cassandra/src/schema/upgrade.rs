@@ -21,8 +21,8 @@ use crate::statements::Cql;
 const RAISE: Verb = "raise the oldest version that may start";
 const READ_VERSIONS: Verb = "read the version of the schema";
 
-/// The key in `meta` of the time at which the keyspace was created or prepared for a restore, in
-/// seconds. The value of a snapshot loses to it. Versions before 0.5.0 wrote none.
+/// The key in `meta` of the time at which the keyspace was created or restored, in seconds. The
+/// value of a snapshot loses to it. Versions before 0.5.0 wrote none.
 pub(super) const CREATED_AT: &str = "created_at";
 
 /// Time between two reads of the versions while an upgrade is not finished.

@@ -193,6 +193,13 @@ async fn after_a_restore_the_address_row_decides_until_it_has_confirmed_the_mark
         let look_up = async { assert!(looked_up(&server, "bob").await.is_some()) };
         assert_eq!(server.cost(look_up).await, requests);
     }
+
+    let look_up = async { assert!(looked_up(&setup, "bob").await.is_some()) };
+    assert_eq!(
+        setup.cost(look_up).await,
+        1,
+        "an earlier node accepts the new mark"
+    );
 }
 
 #[tokio::test]
