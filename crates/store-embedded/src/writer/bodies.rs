@@ -35,8 +35,8 @@ pub(crate) struct Bodies {
     next: SegmentNumber,
     /// Every byte before it is on disk.
     synced: Position,
-    /// Segments with chunks of messages that are being received, as long as the pin has a second
-    /// owner.
+    /// Segments with records that await their rows, as long as the pin has a second owner: chunks
+    /// of messages that are being received, and copies of the cleaner.
     pins: BTreeMap<SegmentNumber, SegmentPin>,
 }
 
@@ -239,7 +239,7 @@ impl Bodies {
         Arc::clone(self.pins.entry(number).or_default())
     }
 
-    /// Whether a message is still being received into it.
+    /// Whether a record in the segment awaits its row.
     pub(crate) fn is_pinned(&mut self, number: SegmentNumber) -> bool {
         self.pins.retain(|_, pin| Arc::strong_count(pin) > 1);
         self.pins.contains_key(&number)

@@ -59,6 +59,8 @@ struct MovedRecord {
     id: MessageId,
     from: Extent,
     to: Extent,
+    /// Without a row, the segment of the copy may look dead.
+    _pin: SegmentPin,
 }
 
 impl Cleaning {
@@ -366,5 +368,6 @@ fn copy_next(
         id: header.id,
         from,
         to,
+        _pin: group.bodies.pin(to.segment),
     }))
 }

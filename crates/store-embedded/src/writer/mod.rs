@@ -208,7 +208,10 @@ impl Writer {
         for request in input.requests {
             match request {
                 Request::Append(record, answer) => match group.append(&record) {
-                    Ok(extent) => appended.push((extent, answer)),
+                    Ok(extent) => {
+                        let pin = group.bodies.pin(extent.segment);
+                        appended.push((PlacedChunk { extent, _pin: pin }, answer));
+                    }
                     Err(StepError::Fatal(fatal_error)) => return Err(fatal_error),
                     // Without an answer the message cannot be committed.
                     Err(_) => drop(answer),
@@ -225,9 +228,8 @@ impl Writer {
         }
 
         group.bodies.write_out()?;
-        for (extent, answer) in appended {
-            let pin = group.bodies.pin(extent.segment);
-            let _ = answer.send(PlacedChunk { extent, _pin: pin });
+        for (chunk, answer) in appended {
+            let _ = answer.send(chunk);
         }
         let Group {
             batch,
