@@ -52,8 +52,13 @@ impl Embedded {
         let checkpoint = self.shared.checkpoint(COPYING).await;
         let checkpoint = checkpoint.map_err(OpenError::other(COPYING))?;
         let shared = Arc::clone(&self.shared);
-        let copying = move || copy(&shared, checkpoint, &*shared.disk, &folder);
-        in_background(COPYING, copying).await
+        let target = folder.clone();
+        let copying = move || copy(&shared, checkpoint, &*shared.disk, &target);
+        let report = in_background(COPYING, copying).await?;
+
+        // The backup is complete, also if the store cannot note it.
+        let _ = self.remember_backup(&folder).await;
+        Ok(report)
     }
 }
 

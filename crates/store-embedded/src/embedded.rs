@@ -13,6 +13,7 @@ use cassmail_store::{Health, Store, StoreError, StoreFuture};
 use parking_lot::Mutex;
 
 use crate::disk::{Ballast, Disk, FolderDisk};
+use crate::erasure::Eraser;
 use crate::folder::{Folder, Lock};
 use crate::format::{Format, FormatFile};
 use crate::index::{FjallIndex, Index};
@@ -36,6 +37,8 @@ pub struct Embedded {
     pub(crate) shared: Arc<Shared>,
     pub(crate) trace_log: Arc<TraceLog>,
     pub(crate) seen_log: Arc<SeenLog>,
+    /// Locked while an erasure runs.
+    pub(crate) eraser: tokio::sync::Mutex<Eraser>,
     writer: Mutex<WriterState>,
 }
 
@@ -76,10 +79,12 @@ impl Embedded {
         let pace = options.pace;
         start_thread("store-maintenance", move || tick(&ticker, pace, &ended))?;
         let thread = start_thread("store-writer", move || writer.run())?;
+        let eraser = Eraser::new(Arc::clone(&shared), options).into();
         Ok(Self {
             shared,
             trace_log: trace_log(options),
             seen_log: seen_log(options),
+            eraser,
             writer: Mutex::new(WriterState::Thread(thread)),
         })
     }
@@ -131,10 +136,12 @@ impl Embedded {
     /// Opens a store whose writer works only in [`Embedded::run_writer`].
     pub(crate) fn open_by_hand(parts: StoreParts, options: &Options) -> Result<Self, OpenError> {
         let (shared, writer) = assemble(parts, options, None)?;
+        let eraser = Eraser::new(Arc::clone(&shared), options).into();
         Ok(Self {
             shared,
             trace_log: trace_log(options),
             seen_log: seen_log(options),
+            eraser,
             writer: Mutex::new(WriterState::Inline(Box::new(writer))),
         })
     }

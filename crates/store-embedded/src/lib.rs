@@ -10,6 +10,7 @@
 //! | what is done before a 250? | the steps at the top of `writer/mod.rs` |
 //! | what does a crash leave, and how is it fixed? | `recovery.rs` |
 //! | what frees disk space? | `writer/cleaning.rs` |
+//! | when is removed mail gone from the disk? | `erasure/` |
 //! | how does an older version get its store back? | `format_backup.rs` |
 //! | where is the message trace? | `traces/`, in files of its own |
 //! | what implements the promises? | `accounts.rs`, `maildrops.rs`, `delivery.rs`, `reading.rs` |
@@ -32,6 +33,7 @@ mod delivery;
 mod diagnosis;
 mod disk;
 mod embedded;
+mod erasure;
 mod error;
 mod exact_usage;
 mod folder;
@@ -42,6 +44,7 @@ mod histories;
 mod index;
 pub mod inspect;
 mod item_sets;
+mod known_backups;
 mod listing_cache;
 mod maildrops;
 mod options;
@@ -71,8 +74,10 @@ pub use backup::BackupReport;
 pub use check::{CheckFault, CheckReport};
 pub use diagnosis::{Diagnosis, diagnose, restore_format};
 pub use embedded::Embedded;
+pub use erasure::{ErasureError, ErasureReport};
 pub use error::OpenError;
 pub use folder::is_open;
+pub use known_backups::KnownBackup;
 pub use options::{Codec, Options, Pace};
 pub use salvage::{SalvageReport, salvage};
 pub use segment::Damage;

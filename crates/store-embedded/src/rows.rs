@@ -39,6 +39,10 @@ pub(crate) mod meta {
     pub(crate) const STORE: &[u8] = b"store";
     /// The number of openings so far.
     pub(crate) const OPENED: &[u8] = b"opened";
+    /// Since when each segment has had removed mail; see `erasure/schedule.rs`.
+    pub(crate) const ERASURE: &[u8] = b"erasure";
+    /// The folders in which backups were made; see `known_backups.rs`.
+    pub(crate) const BACKUP_PLACES: &[u8] = b"backup-places";
     /// The prefix of the usage records of maildrops, followed by the account.
     pub(crate) const USED: &[u8] = b"used.";
 }

@@ -16,6 +16,7 @@ use crate::format::{Format, FormatFile};
 use crate::index::{IndexError, Snapshot};
 use crate::listing_cache::ListingCache;
 use crate::read_ahead::ReadAhead;
+use crate::rows::meta_key;
 use crate::segment_cache::SegmentCache;
 use crate::watchdog::Watchdog;
 use crate::write_queue::{QueueClosed, Urgency, WriteQueue};
@@ -37,6 +38,8 @@ pub(crate) struct Shared {
     /// Bytes of a large message that go into one record.
     pub(crate) chunk: usize,
     pub(crate) disk: Arc<dyn Disk>,
+    /// Changes after each step of maintenance, and when maintenance stops.
+    pub(crate) maintained: watch::Sender<()>,
     /// None when the store is closed.
     published: Mutex<Option<Arc<dyn Snapshot>>>,
     state: watch::Sender<State>,
@@ -82,6 +85,7 @@ impl Shared {
             codec: how.codec,
             chunk,
             disk,
+            maintained: watch::Sender::new(()),
             published: Mutex::default(),
             state: watch::Sender::new(State::Open),
             is_full: AtomicBool::new(false),
@@ -157,6 +161,10 @@ impl Shared {
         self.is_full.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn low_water(&self) -> u64 {
+        self.low_water.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_low_water(&self, octets: u64) {
         self.low_water.store(octets, Ordering::Relaxed);
         self.check_free_space();
@@ -166,7 +174,7 @@ impl Shared {
     /// show.
     pub(crate) fn check_free_space(&self) {
         let free = self.disk.free_space().unwrap_or(u64::MAX);
-        let low_water = self.low_water.load(Ordering::Relaxed);
+        let low_water = self.low_water();
         let is_full = free < low_water;
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
             if is_full {
@@ -202,6 +210,7 @@ impl Shared {
 
     pub(crate) fn stop_maintenance(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
+        self.maintained.send_replace(());
     }
 
     /// Checks and backups call this before each record, so that the store never waits for their
@@ -293,6 +302,29 @@ impl Shared {
         answered
             .await
             .unwrap_or_else(|_| Err(StoreError::new(ErrorKind::Indeterminate, verb)))
+    }
+
+    /// Sets a row of the space meta, durably.
+    pub(crate) async fn put_meta(
+        &self,
+        verb: Verb,
+        name: &'static [u8],
+        value: Vec<u8>,
+    ) -> StoreResult<()> {
+        self.change(verb, value.len(), move |group| {
+            group.batch.put(meta_key(name), value);
+            Ok(())
+        })
+        .await
+    }
+
+    /// A row of the space meta; empty if it is missing.
+    pub(crate) fn meta(&self, verb: Verb, name: &[u8]) -> StoreResult<Vec<u8>> {
+        let (space, key) = meta_key(name);
+        let row = self.snapshot(verb)?.get(space, &key);
+        Ok(row
+            .map_err(|error| unreadable(verb, error))?
+            .unwrap_or_default())
     }
 
     /// The store at one moment; no segment is removed as long as the result lives.

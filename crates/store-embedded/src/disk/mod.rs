@@ -65,6 +65,11 @@ pub(crate) trait Disk: Send + Sync {
 
     /// Creates a hard link to a file of `from`, if both disks support it; false if not.
     fn link(&self, from: &dyn Disk, number: SegmentNumber) -> io::Result<bool>;
+
+    /// Whether a file has another hard link, so that its removal frees no space.
+    fn is_linked(&self, _number: SegmentNumber) -> bool {
+        false
+    }
 }
 
 /// One segment file. Offsets are from its beginning.

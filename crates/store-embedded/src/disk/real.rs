@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -112,6 +112,10 @@ impl Disk for FolderDisk {
 
     fn folder(&self) -> Option<&Path> {
         Some(&self.folder)
+    }
+
+    fn is_linked(&self, number: SegmentNumber) -> bool {
+        fs::metadata(self.path(number)).is_ok_and(|file| file.nlink() > 1)
     }
 
     fn link(&self, from: &dyn Disk, number: SegmentNumber) -> io::Result<bool> {

@@ -9,10 +9,12 @@ use cassmail_mail::{AccountId, EntryId, MessageId, Random};
 use cassmail_store::directory::AddressEntry;
 use cassmail_store::{Accounts, Maildrops, MessageWriter, StoreResult, Usage, Usages};
 
+use super::erasure::COPY_PACE;
 use super::ledger::{Certainty, Ledger, Place};
 use super::machine::{
     SEGMENT_SIZE, STORE_TIMEOUT, SimulatedMachine, Verb, address, attempt, delivery, drive, submit,
 };
+use crate::ErasureError;
 use crate::disk::DiskFault;
 
 /// Accounts that always exist; `guest` is created and removed.
@@ -175,13 +177,14 @@ impl History {
     }
 
     fn step(&mut self) {
-        match self.random.between(0, 10) {
+        match self.random.between(0, 12) {
             0 | 1 => self.deliver_one_by_one(),
             2 | 3 => self.deliver_and_remove_together(),
             4 => self.deliver_interleaved(),
             5 => self.remove_much(),
             6 => self.change_the_guest(),
             7 => self.defer_some(),
+            8 | 9 => self.rewrite_a_segment(),
             _ => {
                 for _ in 0..self.random.between(1, 6) {
                     self.machine.store().maintain();
@@ -479,6 +482,35 @@ impl History {
                 // Whether it is recorded makes no difference to the ledger.
                 let _ = drive(store, attempt(store, id, false));
             }
+        }
+    }
+
+    /// Rewrites any segment, with other steps in between. Sometimes it is given up half way.
+    fn rewrite_a_segment(&mut self) {
+        let segments = self.machine.lengths();
+        let Some(&(segment, _)) = segments.get(self.random.between(0, segments.len())) else {
+            return;
+        };
+        let Some(rewrite) = self.machine.begin_rewrite(segment) else {
+            return;
+        };
+
+        if self.random.once_in(2) {
+            self.step();
+        }
+        let copy = rewrite.copy(COPY_PACE);
+        if self.random.once_in(2) {
+            self.step();
+        }
+
+        if let Ok(copy) = copy
+            && !self.random.once_in(5)
+        {
+            let result = drive(self.machine.store(), copy.commit());
+            assert!(
+                !matches!(result, Err(ErasureError::Damaged(_))),
+                "{result:?}"
+            );
         }
     }
 

@@ -9,6 +9,7 @@
 //! `CASSMAIL_HISTORIES` sets their number; `CASSMAIL_HISTORY` runs just the one with this seed.
 
 mod cleaning;
+mod erasure;
 mod history;
 mod ledger;
 mod listings;

@@ -1,6 +1,6 @@
 //! Manages the segment files for the writer: the head that grows, and the sealed ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -32,6 +32,8 @@ pub(crate) struct Bodies {
     head: Option<HeadSegment>,
     /// With their lengths.
     sealed: BTreeMap<SegmentNumber, u64>,
+    /// Side segments that are not sealed yet.
+    unfinished: BTreeSet<SegmentNumber>,
     next: SegmentNumber,
     /// Every byte before it is on disk.
     synced: Position,
@@ -42,6 +44,13 @@ pub(crate) struct Bodies {
 
 /// Keeps a segment from being cleaned or removed.
 pub(crate) type SegmentPin = Arc<()>;
+
+/// A segment that another thread fills. It is removed if it is dropped before it was sealed.
+pub(crate) struct SideSegment {
+    pub(crate) number: SegmentNumber,
+    pub(crate) file: Arc<dyn SegmentFile>,
+    _pin: SegmentPin,
+}
 
 /// The segment that is being written.
 struct HeadSegment {
@@ -94,6 +103,7 @@ impl Bodies {
             segment_size,
             head: None,
             sealed,
+            unfinished: BTreeSet::new(),
             next: last.max(proven.segment).next(),
             synced: proven,
             pins: BTreeMap::new(),
@@ -131,13 +141,13 @@ impl Bodies {
         })
     }
 
-    /// Creates a segment with room for `min_size` bytes, then seals the old one. In this order a
-    /// full disk changes nothing. The name is durable before any row can point there.
-    fn change_segment(&mut self, min_size: u64) -> Result<(), StepError> {
+    /// Creates a segment of `size` bytes, then seals the head. In this order a full disk changes
+    /// nothing. The name is durable before any row can point there.
+    fn create_segment(
+        &mut self,
+        size: u64,
+    ) -> Result<(SegmentNumber, Arc<dyn SegmentFile>), StepError> {
         let number = self.next;
-        let size = self
-            .segment_size
-            .max(min_size.saturating_add(octets(PREAMBLE_SIZE)));
         let file = match self.disk.create(number, size) {
             Ok(file) => file,
             Err(error) if is_lack_of_room(&error) => return Err(StepError::FULL),
@@ -148,6 +158,48 @@ impl Bodies {
             .sync_folder()
             .map_err(FatalError::of("sync the folder of segments"))?;
         self.seal()?;
+        Ok((number, file))
+    }
+
+    /// Creates a side segment. The next head comes after it, so it may count as synced once it is.
+    pub(crate) fn begin_side_segment(&mut self, size: u64) -> Result<SideSegment, StepError> {
+        let (number, file) = self.create_segment(size)?;
+        self.unfinished.insert(number);
+        Ok(SideSegment {
+            number,
+            file,
+            _pin: self.pin(number),
+        })
+    }
+
+    /// Notes that a side segment is truncated at `end`, and synced.
+    pub(super) fn seal_side_segment(&mut self, end: Position) {
+        self.unfinished.remove(&end.segment);
+        self.sealed.insert(end.segment, end.offset);
+        self.has_synced(end);
+    }
+
+    /// The side segments that will never be sealed. The caller removes them.
+    pub(super) fn take_abandoned(&mut self) -> BTreeSet<SegmentNumber> {
+        let (pinned, abandoned) = std::mem::take(&mut self.unfinished)
+            .into_iter()
+            .partition(|&number| self.is_pinned(number));
+        self.unfinished = pinned;
+        abandoned
+    }
+
+    /// Whether a side segment is being written, or was abandoned and is not removed yet.
+    pub(crate) fn has_unfinished(&self) -> bool {
+        !self.unfinished.is_empty()
+    }
+
+    /// Begins a head with room for `min_size` bytes.
+    fn change_segment(&mut self, min_size: u64) -> Result<(), StepError> {
+        let size = self
+            .segment_size
+            .max(min_size.saturating_add(octets(PREAMBLE_SIZE)));
+        let (number, file) = self.create_segment(size)?;
+
         let start = Position {
             segment: number,
             offset: 0,

@@ -10,16 +10,14 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use cassmail_mail::MessageId;
-
 use super::MoreWork;
 use super::bodies::{Bodies, SegmentPin};
 use super::candidates::{Candidates, is_mostly_dead};
 use super::fatal_error::{FatalError, StepError};
-use super::group::Group;
+use super::group::{Group, MovedRecord};
 use crate::disk::{SegmentFile, SegmentNumber};
 use crate::index::{IndexError, RowChange, Snapshot, Space, go_on_while};
-use crate::rows::{account_of, listed_id, message_key, segment_key, trashed_id};
+use crate::rows::{account_of, listed_id, segment_key, trashed_id};
 use crate::segment::{
     Extent, PREAMBLE_SIZE, Position, ReadError, Record, read_header, read_record,
 };
@@ -35,8 +33,8 @@ pub(crate) struct Cleaning {
     step: u64,
     segment_size: u64,
     walk: Option<SegmentWalk>,
-    /// Copies that no row points to yet.
-    moves: Vec<MovedRecord>,
+    /// Copies that no row points to yet. Without the pin, their segment could look dead.
+    moves: Vec<(MovedRecord, SegmentPin)>,
     /// Segments that cannot be cleaned, for example because of damage; skipped until the next
     /// opening.
     given_up: BTreeSet<SegmentNumber>,
@@ -53,14 +51,6 @@ struct SegmentWalk {
     at: u64,
     length: u64,
     has_copied: bool,
-}
-
-struct MovedRecord {
-    id: MessageId,
-    from: Extent,
-    to: Extent,
-    /// Without a row, the segment of the copy may look dead.
-    _pin: SegmentPin,
 }
 
 impl Cleaning {
@@ -108,8 +98,11 @@ impl Cleaning {
     /// then its copy is dead.
     fn finish_moves(&mut self, group: &mut Group<'_>) -> Result<(), FatalError> {
         let synced = group.bodies.synced();
-        for done in self.moves.extract_if(.., |m| m.to.end() <= synced) {
-            tolerate(group.step(|group| finish_move(group, &done)), ())?;
+        for (done, _pin) in self
+            .moves
+            .extract_if(.., |(copy, _)| copy.to.end() <= synced)
+        {
+            tolerate(group.step(|group| group.move_record(&done)), ())?;
         }
         Ok(())
     }
@@ -186,7 +179,8 @@ impl Cleaning {
                 Ok(None) => {}
                 Ok(Some(copy)) => {
                     copied = copied.saturating_add(copy.to.length);
-                    self.moves.push(copy);
+                    let pin = group.bodies.pin(copy.to.segment);
+                    self.moves.push((copy, pin));
                     walk.has_copied = true;
                     group.wants_sync = true;
                 }
@@ -298,19 +292,6 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
     Ok(MoreWork::Yes)
 }
 
-fn finish_move(group: &mut Group<'_>, done: &MovedRecord) -> Result<(), StepError> {
-    let Some(mut row) = group.message(done.id)? else {
-        return Ok(());
-    };
-    let Some(extent) = row.extents.iter_mut().find(|e| **e == done.from) else {
-        return Ok(());
-    };
-    *extent = done.to;
-    group.batch.put(message_key(done.id), row.encode());
-    group.subtract_live(&[done.from])?;
-    group.add_live(&[done.to])
-}
-
 enum CopyError {
     Refused(StepError),
     Unreadable(ReadError),
@@ -368,6 +349,5 @@ fn copy_next(
         id: header.id,
         from,
         to,
-        _pin: group.bodies.pin(to.segment),
     }))
 }

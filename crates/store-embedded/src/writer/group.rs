@@ -17,7 +17,7 @@ use crate::rows::{
     AddedMessage, MaildropRow, MessageOwner, MessageRow, decode_number, maildrop_key, message_key,
     segment_key, trash_key,
 };
-use crate::segment::{Extent, Record};
+use crate::segment::{Extent, Position, Record};
 use crate::shared::Verb;
 
 /// Minimum number of removals from a mailbox whose rows are read in one scan: beginning a scan
@@ -34,6 +34,14 @@ pub(crate) struct Group<'w> {
     pub(super) listings: ListingChanges,
     /// Whether written records have to be synced even if the index does not change.
     pub(super) wants_sync: bool,
+}
+
+/// A record of a message that was copied to another place.
+#[derive(Clone)]
+pub(crate) struct MovedRecord {
+    pub(crate) id: MessageId,
+    pub(crate) from: Extent,
+    pub(crate) to: Extent,
 }
 
 impl<'w> Group<'w> {
@@ -166,6 +174,29 @@ impl<'w> Group<'w> {
     /// Notes that the mailbox lists no messages afterwards, though their rows are still there.
     pub(crate) fn note_removal_of_all(&mut self, account: AccountId) {
         self.listings.push(account, ListingChange::Unknown);
+    }
+
+    /// Points a row to a copy that is on disk. If the record was removed or moved meanwhile, the
+    /// copy stays dead.
+    pub(crate) fn move_record(&mut self, copy: &MovedRecord) -> Result<(), StepError> {
+        let Some(mut row) = self.message(copy.id)? else {
+            return Ok(());
+        };
+        let Some(extent) = row.extents.iter_mut().find(|extent| **extent == copy.from) else {
+            return Ok(());
+        };
+
+        *extent = copy.to;
+        self.batch.put(message_key(copy.id), row.encode());
+        self.subtract_live(&[copy.from])?;
+        self.add_live(&[copy.to])
+    }
+
+    /// Takes over a side segment that is on disk up to `end`.
+    pub(crate) fn adopt_segment(&mut self, end: Position) {
+        self.bodies.seal_side_segment(end);
+        // The cleaner checks each segment that a batch names, so it finds one that stays dead.
+        self.set_live(end.segment, 0);
     }
 
     /// Counts these bytes as live.

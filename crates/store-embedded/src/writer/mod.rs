@@ -1,4 +1,4 @@
-//! The writer: the only part that changes segments and index.
+//! The writer: the only part that changes the index, and creates and removes segments.
 //!
 //! It processes all waiting requests as one group. The order of its durable steps, and what a crash
 //! at each point leaves:
@@ -42,10 +42,10 @@ use std::sync::mpsc::SyncSender;
 use cassmail_mail::AccountId;
 use tokio::sync::oneshot;
 
-pub(crate) use bodies::{Bodies, SegmentPin};
+pub(crate) use bodies::{Bodies, SegmentPin, SideSegment};
 pub(crate) use cleaning::Cleaning;
 pub(crate) use fatal_error::{FatalError, StepError};
-pub(crate) use group::{ClosureStep, Group, PendingStep};
+pub(crate) use group::{ClosureStep, Group, MovedRecord, PendingStep};
 pub(crate) use listing_changes::ListingChange;
 use listing_changes::ListingChanges;
 #[cfg(test)]
@@ -261,6 +261,7 @@ impl Writer {
             self.shared.check_free_space();
             self.remove_dead_segments()?;
             self.shared.set_busy(self.more);
+            self.shared.maintained.send_replace(());
         }
         Ok(())
     }
@@ -348,7 +349,8 @@ impl Writer {
     /// Removes segments that no row points into, according to the index on disk.
     fn remove_dead_segments(&mut self) -> Result<(), FatalError> {
         let snapshot = self.index.snapshot();
-        let dead = self.cleaning.dead(&mut self.bodies, &*snapshot)?;
+        let mut dead = self.cleaning.dead(&mut self.bodies, &*snapshot)?;
+        dead.extend(self.bodies.take_abandoned());
         if dead.is_empty() {
             return Ok(());
         }

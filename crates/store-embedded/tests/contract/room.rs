@@ -61,13 +61,13 @@ async fn removing_an_account_frees_its_disk_space() {
 }
 
 /// A small file system; unmounted when this is dropped, also if the test fails.
-struct SmallDisk {
+pub(crate) struct SmallDisk {
     folder: TempDir,
 }
 
 impl SmallDisk {
     /// None if mounting is not permitted.
-    fn mount(size: &str) -> Option<Self> {
+    pub(crate) fn mount(size: &str) -> Option<Self> {
         let folder = tempfile::tempdir().unwrap();
         let mounted = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"])
@@ -77,7 +77,7 @@ impl SmallDisk {
         is_mounted.then_some(Self { folder })
     }
 
-    fn data(&self) -> PathBuf {
+    pub(crate) fn data(&self) -> PathBuf {
         self.folder.path().join("data")
     }
 
