@@ -91,10 +91,7 @@ impl TestStore {
 
     pub(crate) async fn try_deliver(&self, account: AccountId, octets: usize) -> StoreResult<Mail> {
         let id = self.mint();
-        let body = noise(
-            octets,
-            u64::from_le_bytes(id.to_key()[8..].try_into().unwrap()),
-        );
+        let body = noise(octets, xxhash_rust::xxh3::xxh3_64(&id.to_key()));
         submit(&*self.store, id, &body, vec![owner(account)]).await?;
         Ok(Mail { account, id, body })
     }
