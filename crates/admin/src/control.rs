@@ -135,6 +135,9 @@ pub trait StoreControl: Send + Sync {
     /// Reads everything and verifies it.
     fn check(&self) -> MaintenanceFuture<'_>;
 
+    /// Erases removed mail from the disk.
+    fn erase(&self) -> MaintenanceFuture<'_>;
+
     /// The kind of the store.
     fn kind(&self) -> &'static str;
 

@@ -281,7 +281,7 @@ catalogue! {
         "Requests to Cassandra; a batch is one.", "What does a mail cost?";
     failing_parts: FailingParts = "cassmail_failing_parts",
         "Optional parts that fail: ports for HTTP, LDAP servers, files for client certificates, \
-         the drop folder.",
+         the drop folder, the erasure of removed mail.",
         "Does everything work that is configured?";
     log_lines_dropped_total: Counter = "cassmail_log_lines_dropped_total",
         "Log lines that were dropped because standard error was too slow.", "Is the log complete?";

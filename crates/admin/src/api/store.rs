@@ -27,6 +27,11 @@ pub const CHECK: Endpoint<(), (), Json<MaintenanceReport>> =
         .summary("Verifies all data in the store.")
         .audited("verified all data in the store");
 
+pub const ERASE: Endpoint<(), (), Json<MaintenanceReport>> =
+    Endpoint::post("/v1/store/erase", Scope::ServiceWrite)
+        .summary("Erases all removed mail from the files of the embedded store.")
+        .audited("erased removed mail from the disk");
+
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Store)]
 pub struct StoreInfo {
@@ -93,7 +98,7 @@ pub struct BackupRequest {
     pub folder: PathBuf,
 }
 
-/// The result of a check or a backup.
+/// The result of a check, a backup or an erasure.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Report)]
 pub struct MaintenanceReport {

@@ -8,7 +8,7 @@ use cassmail_store::Health;
 use super::{Api, ApiResult, Call, Routes, told};
 use crate::api::Maybe;
 use crate::api::store::{
-    BACK_UP, BackupRequest, CHECK, MaintenanceReport, SHOW, SHOW_SCRUB, ScrubInfo, StoreInfo,
+    BACK_UP, BackupRequest, CHECK, ERASE, MaintenanceReport, SHOW, SHOW_SCRUB, ScrubInfo, StoreInfo,
 };
 use crate::problem::Problem;
 use crate::status::jobs;
@@ -19,6 +19,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
         .serve(SHOW_SCRUB, show_scrub)
         .serve(BACK_UP, back_up)
         .serve(CHECK, check)
+        .serve(ERASE, erase)
 }
 
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StoreInfo>> {
@@ -60,4 +61,8 @@ async fn check(api: Api, _: Call<(), ()>) -> ApiResult<Json<MaintenanceReport>> 
     let ended = api.store_control.check().await;
     jobs::record_report(&api, jobs::CHECK, &ended).await;
     told(ended).map(Json)
+}
+
+async fn erase(api: Api, _: Call<(), ()>) -> ApiResult<Json<MaintenanceReport>> {
+    told(api.store_control.erase().await).map(Json)
 }

@@ -94,6 +94,7 @@ service service:write   PUT    /v1/trash {"days":14}
 domain  accounts:write  DELETE /v1/accounts/BOB
 service service:write   POST   /v1/store/backup {"folder":"/b"}
 service service:write   POST   /v1/store/check
+service service:write   POST   /v1/store/erase
 service service:read    GET    /v1/store
 service service:read    GET    /v1/store/scrub
 service service:read    GET    /v1/nodes

@@ -103,6 +103,10 @@ impl StoreControl for FakeStoreControl {
         Box::pin(std::future::ready(Ok(report)))
     }
 
+    fn erase(&self) -> MaintenanceFuture<'_> {
+        self.check()
+    }
+
     fn open_keyspace(&self, file: &Path) -> ControlFuture<'_, Box<dyn Store>> {
         self.open_backup(file)
     }

@@ -541,6 +541,8 @@ pub(crate) enum StoreCommand {
         #[arg(long, value_name = "N")]
         keep: Option<std::num::NonZeroUsize>,
     },
+    /// Erase all removed mail from the disk now, instead of within seven days; the server may run
+    Erase,
     /// Build a new index from the message files if the index is lost and there is no backup;
     /// removed mail may come back, passwords are lost
     Salvage {

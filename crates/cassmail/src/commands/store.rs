@@ -1,4 +1,4 @@
-//! `store`: init, check, defer, recount, backup, salvage.
+//! `store`: init, check, defer, recount, backup, erase, salvage.
 
 use std::path::Path;
 
@@ -67,6 +67,9 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
                 print_report(&report.map_err(Failure::failed)?.0)
             })
         }
+        StoreCommand::Erase => connect::with_client(runtime, target, async |client| {
+            print_report(&*call(client, &store::ERASE, [], &()).await?)
+        }),
         StoreCommand::Recount { json } => {
             connect::with_client(runtime, target, async |client| recount(client, json).await)
         }

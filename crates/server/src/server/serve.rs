@@ -495,6 +495,9 @@ impl<'a> Startup<'a> {
 
         let maintenance = Arc::clone(&self.opened.maintenance);
         let clock = self.clock.clone();
+        let erasure =
+            Arc::clone(&maintenance).erase_on_schedule(clock.clone(), Arc::clone(&self.metrics));
+        tasks.push(tokio::spawn(erasure));
         tasks.push(tokio::spawn(async move {
             maintenance.remove_format_backups(clock).await;
         }));

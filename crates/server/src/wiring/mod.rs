@@ -11,6 +11,7 @@ pub mod client_certificates;
 mod client_settings;
 pub mod cluster;
 pub mod copy_store;
+mod erasure;
 mod inbound;
 pub mod ldap;
 pub mod outbound;

@@ -20,6 +20,7 @@ use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Op
 use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
 use super::copy_store::label_backup;
+use super::erasure;
 use crate::data_folder::is_refusal;
 use crate::print::count;
 
@@ -71,6 +72,17 @@ impl StoreMaintenance {
     pub(crate) fn stop_maintenance(&self) {
         if let StoreByKind::Embedded(store) = &self.store {
             store.stop_maintenance();
+        }
+    }
+
+    /// Erases removed mail from the disk when it is due. Runs until it is aborted.
+    pub(crate) async fn erase_on_schedule(
+        self: Arc<Self>,
+        clock: ProcessClock,
+        metrics: Arc<Metrics>,
+    ) {
+        if let StoreByKind::Embedded(store) = &self.store {
+            erasure::run_schedule(store, &clock, &metrics).await;
         }
     }
 
@@ -148,6 +160,20 @@ impl StoreControl for StoreMaintenance {
                      cassmail store check --connect"
                         .to_owned(),
                 ),
+            }
+        })
+    }
+
+    fn erase(&self) -> MaintenanceFuture<'_> {
+        Box::pin(async move {
+            match &self.store {
+                StoreByKind::Memory => Err("a store in memory has nothing on the disk".to_owned()),
+                StoreByKind::Embedded(store) => erasure::erase_now(store).await,
+                StoreByKind::Cassandra(_) => {
+                    Err("a Cassandra store is erased on each Cassandra node, with \
+                     cassmail-cassandra reclaim: see docs/manual/leaving.md"
+                        .to_owned())
+                }
             }
         })
     }

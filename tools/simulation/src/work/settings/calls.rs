@@ -141,6 +141,7 @@ mod tests {
         "POST self/second-factor/key",
         "POST store/backup",
         "POST store/check",
+        "POST store/erase",
         "PUT nodes/this/drain",
         // They repeat calls from above. Renaming a domain needs all data centers.
         "POST accounts/changes",
