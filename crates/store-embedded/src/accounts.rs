@@ -4,15 +4,16 @@ use std::ops::ControlFlow;
 
 use cassmail_mail::{AccountId, Address, Domain, LocalPart};
 use cassmail_store::directory::{
-    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, RecordError, Renaming,
+    AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, RecordError, Referrer,
+    Renaming, TargetPattern,
 };
 use cassmail_store::{Accounts, NewAccount, NewAlias, StoreFuture, StoreResult};
 
-use crate::Embedded;
 use crate::index::{RowKey, Space};
 use crate::rows::{account_key, address_key, address_of, address_prefix, usage_key};
 use crate::shared::{Verb, damaged_row, unreadable};
 use crate::writer::{Group, StepError};
+use crate::{Embedded, target_index};
 
 /// Bytes that a change of an account counts for in the write queue.
 const QUEUED_CHANGE_SIZE: usize = 1024;
@@ -96,6 +97,14 @@ impl Accounts for Embedded {
             };
             let space = (Space::Address, prefix.as_slice());
             self.read_all(VERB, space, after.as_deref(), decode, limit)
+        })
+    }
+
+    fn referrers(&self, targets: TargetPattern) -> StoreFuture<'_, Option<Vec<Referrer>>> {
+        Box::pin(async move {
+            target_index::referrers(&self.shared, &targets)
+                .await
+                .map(Some)
         })
     }
 

@@ -59,6 +59,7 @@ mod segment;
 mod segment_cache;
 mod shared;
 mod small_records;
+mod target_index;
 #[cfg(test)]
 mod testing;
 mod traces;

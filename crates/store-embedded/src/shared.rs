@@ -18,6 +18,7 @@ use crate::listing_cache::ListingCache;
 use crate::read_ahead::ReadAhead;
 use crate::rows::meta_key;
 use crate::segment_cache::SegmentCache;
+use crate::target_index::TargetIndex;
 use crate::watchdog::Watchdog;
 use crate::write_queue::{QueueClosed, Urgency, WriteQueue};
 use crate::writer::{Checkpoint, ClosureStep, Group, MoreWork, Request, StepError};
@@ -32,6 +33,7 @@ pub(crate) struct Shared {
     pub(crate) segment_cache: SegmentCache,
     pub(crate) listing_cache: ListingCache,
     pub(crate) usage_table: UsageTable,
+    pub(crate) target_index: TargetIndex,
     pub(crate) format_file: FormatFile,
     pub(crate) read_ahead: ReadAhead,
     codec: Codec,
@@ -81,6 +83,7 @@ impl Shared {
             listing_cache: ListingCache::with_capacity(how.listing_cache),
             usage_table: UsageTable::with_capacity(USAGE_TABLE_CAPACITY),
             format_file,
+            target_index: TargetIndex::default(),
             read_ahead: ReadAhead::default(),
             codec: how.codec,
             chunk,

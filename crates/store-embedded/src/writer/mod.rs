@@ -282,6 +282,7 @@ impl Writer {
         let segment = self.bodies.unsynced();
         let changes = batch.into_changes();
         self.cleaning.note(&changes);
+        self.shared.target_index.note(&changes);
         self.parallel_sync
             .sync_both(segment, &*self.index, changes)?;
         self.bodies.has_synced(end);
