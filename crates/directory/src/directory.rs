@@ -2,6 +2,7 @@
 //! addresses at other servers.
 
 mod aliases;
+mod bindings;
 mod domains;
 mod expansion;
 mod inbound_rules;

@@ -69,10 +69,7 @@ pub async fn a_change_of_any_author_takes_effect_at_once_and_alone(fixture: Fixt
 pub async fn changes_of_different_settings_at_the_same_time_all_stay(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let limit = Some(Bound::from(7));
-    let deputy = |name| Deputy {
-        address: address(name),
-        until: None,
-    };
+    let deputy = |name| Deputy::new(address(name), None);
     let changes = [
         disabling(),
         Profile::QUOTA_OCTETS.set(limit),

@@ -107,10 +107,7 @@ pub async fn a_shared_store_finds_the_referrers_of_a_target(fixture: Fixture) {
         .put_alias(team.clone(), vec![tagged].into())
         .await
         .expect("an alias");
-    let deputy = Deputy {
-        address: bob.clone(),
-        until: None,
-    };
+    let deputy = Deputy::new(bob.clone(), None);
     store
         .change_profile(alice, Profile::DEPUTIES.add([&deputy]))
         .await

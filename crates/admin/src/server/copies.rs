@@ -31,10 +31,10 @@ async fn list(api: Api, call: Call<Address, ()>) -> ApiResult<List<CopyInfo>> {
 }
 
 async fn add(api: Api, call: Call<Address, Json<NewCopy>>) -> ApiResult<()> {
-    let deputy = Deputy {
-        address: field("to", &call.input.to)?,
-        until: read_until(call.input.until.as_deref())?,
-    };
+    let deputy = Deputy::new(
+        field("to", &call.input.to)?,
+        read_until(call.input.until.as_deref())?,
+    );
     Ok(api.administration.add_deputy(&call.at, deputy).await?)
 }
 

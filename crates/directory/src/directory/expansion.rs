@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_mail::{AccountId, Address, Moment};
-use cassmail_store::directory::{AccountState, Deputy, DomainEntry, Profile};
+use cassmail_store::directory::{AccountState, Binding, Deputy, DomainEntry, Profile, Target};
 use cassmail_store::sets::SetOwner;
 use cassmail_store::{AccountLookup, AddressLookup, NewAlias, StoreFuture, StoreResult};
 
@@ -149,7 +149,7 @@ impl<'a> Expansion<'a> {
     }
 
     /// Adds the targets of a forward; returns whether any of them gets the mail.
-    fn add_targets(&mut self, targets: Vec<Address>, depth: usize) -> StoreFuture<'_, bool> {
+    fn add_targets(&mut self, targets: Vec<Target>, depth: usize) -> StoreFuture<'_, bool> {
         Box::pin(async move {
             let reached = self.follow(targets).await?;
             let mut arrives = !reached.remote.is_empty();
@@ -171,8 +171,8 @@ impl<'a> Expansion<'a> {
         let now = self.directory.clock.wall();
         let deputies = std::mem::take(&mut self.deputies).into_iter();
         let present = deputies.filter(|deputy| deputy.until.is_none_or(|until| until > now));
-        let addresses = present.map(|deputy| deputy.address).collect();
-        for id in self.follow(addresses).await?.accounts {
+        let targets = present.map(|deputy| deputy.target()).collect();
+        for id in self.follow(targets).await?.accounts {
             if self.has_receiver(id) {
                 continue;
             }
@@ -190,9 +190,21 @@ impl<'a> Expansion<'a> {
         Ok(())
     }
 
-    async fn follow(&mut self, targets: Vec<Address>) -> StoreResult<Reached> {
-        let alias = NewAlias::from(targets).into_entry(0);
+    /// The result may name an account twice, and accounts that were removed.
+    async fn follow(&mut self, targets: Vec<Target>) -> StoreResult<Reached> {
+        let mut accounts = Vec::new();
+        let mut addresses = Vec::new();
+        for target in targets {
+            match target.binding {
+                Binding::Account(id) => accounts.push(id),
+                _ if self.directory.has_ended(&target).await? => {}
+                _ => addresses.push(target.address),
+            }
+        }
+
+        let alias = NewAlias::from(addresses).into_entry(0);
         let mut reached = self.directory.follow_all(alias.into()).await?;
+        reached.accounts.extend(accounts);
         self.lookups.append(&mut reached.lookups);
         Ok(reached)
     }

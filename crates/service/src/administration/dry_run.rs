@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use cassmail_mail::Address;
-use cassmail_store::directory::{AddressEntry, Adoption, Credentials, DomainEntry};
+use cassmail_store::directory::{AddressEntry, Adoption, Credentials, DomainEntry, Forwarding};
 use cassmail_store::{MemoryStore, Records as _};
 
 use super::{AdminResult, Administration};
@@ -66,8 +66,14 @@ impl Administration {
             }
             (address, Some(AddressEntry::Account { id, generation })) => {
                 if let Some((profile, _)) = self.store.account(id).await? {
-                    let forwards = profile.forwarding.iter().flat_map(|one| &one.targets);
-                    next.extend(forwards.cloned());
+                    let profile = self.directory.without_ended_targets(profile).await?;
+                    next.extend(
+                        profile
+                            .forwarding
+                            .iter()
+                            .cloned()
+                            .flat_map(Forwarding::into_addresses),
+                    );
                     let credentials = Credentials::without_password();
                     let account = Adoption::Account {
                         id,

@@ -182,6 +182,7 @@ impl UserPageService {
         };
         let rule = self.retention.rule(domain.retention, profile.retention);
         let rule = rule.filter(|_| self.retention.mode() == RetentionMode::Remove);
+        let profile = self.smtp.directory.without_ended_targets(profile).await?;
         Ok(Some(UserSession {
             is_moving: domain.old_server.is_some()
                 && (profile.awaits_import || profile.has_old_mailbox),

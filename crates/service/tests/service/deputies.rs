@@ -27,10 +27,7 @@ async fn add(
         let micros = u64::try_from(lasts.as_micros()).unwrap();
         UnixTime::from_micros(now + micros)
     };
-    let deputy = Deputy {
-        address: address(deputy),
-        until: lasts.map(until),
-    };
+    let deputy = Deputy::new(address(deputy), lasts.map(until));
     node.administration
         .add_deputy(&address(account), deputy)
         .await

@@ -43,10 +43,7 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         awaits_import: true,
         logins_disabled: false,
     };
-    let deputy = Deputy {
-        address: carol.clone(),
-        until: None,
-    };
+    let deputy = Deputy::new(carol.clone(), None);
     let hash = NewPassword::Hash(FOREIGN_HASH.to_owned());
     let old_server = "pop3s://old.example".parse().unwrap();
     let staff = AliasChange {

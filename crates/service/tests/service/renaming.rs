@@ -316,10 +316,7 @@ async fn name_bob_everywhere(node: &TestNode) {
     add_alias(node, "office@also.example", &["Bob+office@here.example"]).await;
     let also = "also.example".parse().unwrap();
     admin.set_catch_all(also, Some(address(BOB))).await.unwrap();
-    let deputy = Deputy {
-        address: address(BOB),
-        until: None,
-    };
+    let deputy = Deputy::new(address(BOB), None);
     admin
         .add_deputy(&address("erin@also.example"), deputy)
         .await

@@ -5,6 +5,7 @@ pub(crate) mod adoption;
 mod caps;
 pub(crate) mod changes;
 mod domain_handover;
+mod forwards;
 mod login_records;
 pub(crate) mod quota;
 pub(crate) mod record;
@@ -28,12 +29,12 @@ pub use changes::{
 pub use domain_handover::{
     domain_handover, put_domain_handover, put_removed_in_cut, was_removed_in_cut,
 };
+pub use forwards::{Binding, Deputy, Forwarding, Target};
 pub use login_records::LoginRecord;
 pub use quota::Quota;
 pub use record::{
-    AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, Deputy,
-    DomainEntry, FormerPassword, Forwarding, LDAP_MARKER, LoginService, Profile, RecordError,
-    ldap_entry_id,
+    AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, DomainEntry,
+    FormerPassword, LDAP_MARKER, LoginService, Profile, RecordError, ldap_entry_id,
 };
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};

@@ -8,6 +8,7 @@ use cassmail_mail::{AccountId, Address, Domain, UnixTime};
 use serde::{Deserialize, Serialize};
 
 use crate::directory::caps::Caps;
+use crate::directory::forwards::{Deputy, DeputyJson, Forwarding, ForwardingJson};
 use crate::directory::quota::Quota;
 use crate::directory::retention::Retention;
 use crate::directory::self_service::SelfService;
@@ -147,24 +148,6 @@ pub struct Profile {
     pub has_inbound_rules: bool,
 }
 
-/// Where an account forwards its new mail.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Forwarding {
-    /// The addresses that get the mail, here or at other servers; at least one.
-    pub targets: Vec<Address>,
-    /// Whether the mailbox of the account gets the mail, too.
-    pub keeps_copy: bool,
-}
-
-/// An account that gets a copy of all new mail of another one, mostly for some time.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Deputy {
-    /// The address of an account.
-    pub address: Address,
-    /// Mail that arrives from this time on is not copied.
-    pub until: Option<UnixTime>,
-}
-
 /// The passwords and keys of an account. `Debug` does not show them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Credentials {
@@ -281,6 +264,11 @@ impl AddressEntry {
             Self::Alias { senders, .. } => *senders,
             Self::Account { .. } | Self::Removed { .. } => AliasSenders::Anyone,
         }
+    }
+
+    /// Whether it is free, and has had an account.
+    pub fn is_vacated(&self) -> bool {
+        matches!(self, Self::Removed { generation: 1.. })
     }
 
     /// Whether it is an account or an alias.
@@ -441,7 +429,7 @@ mod json {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) awaits_import: bool,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        pub(super) deputies: Vec<Deputy>,
+        pub(super) deputies: Vec<super::DeputyJson>,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) has_old_mailbox: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -449,24 +437,11 @@ mod json {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) logins_disabled: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub(super) forwarding: Option<Forwarding>,
+        pub(super) forwarding: Option<super::ForwardingJson>,
         #[serde(default, skip_serializing_if = "SendingLimits::is_inherited")]
         pub(super) sending_limits: SendingLimits,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub(super) has_inbound_rules: bool,
-    }
-
-    #[derive(Serialize, Deserialize)]
-    pub(crate) struct Forwarding {
-        pub(super) targets: Vec<String>,
-        pub(super) keeps_copy: bool,
-    }
-
-    #[derive(Serialize, Deserialize)]
-    pub(crate) struct Deputy {
-        pub(super) address: String,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        pub(super) until: Option<u64>,
     }
 }
 
@@ -687,42 +662,6 @@ impl Profile {
     }
 }
 
-impl Forwarding {
-    pub(crate) fn to_json(&self) -> json::Forwarding {
-        json::Forwarding {
-            targets: self.targets.iter().map(ToString::to_string).collect(),
-            keeps_copy: self.keeps_copy,
-        }
-    }
-
-    fn of_json(json: &json::Forwarding) -> Result<Self, RecordError> {
-        let targets = json
-            .targets
-            .iter()
-            .map(|target| parse("an account", target));
-        Ok(Self {
-            targets: targets.collect::<Result<_, _>>()?,
-            keeps_copy: json.keeps_copy,
-        })
-    }
-}
-
-impl Deputy {
-    pub(crate) fn to_json(&self) -> json::Deputy {
-        json::Deputy {
-            address: self.address.to_string(),
-            until: self.until.map(UnixTime::as_micros),
-        }
-    }
-
-    fn of_json(json: &json::Deputy) -> Result<Self, RecordError> {
-        Ok(Self {
-            address: parse("an account", &json.address)?,
-            until: json.until.map(UnixTime::from_micros),
-        })
-    }
-}
-
 impl Credentials {
     /// Encodes the record.
     pub fn encode(&self) -> Vec<u8> {
@@ -818,16 +757,16 @@ mod tests {
             quota,
             awaits_import: true,
             deputies: [None, Some(UnixTime::from_micros(7))]
-                .map(|until| Deputy {
-                    address: address("bob@example.org"),
-                    until,
-                })
+                .map(|until| Deputy::new(address("bob@example.org"), until))
                 .to_vec(),
             has_old_mailbox: true,
             old_login: Some(address("al@example.org")),
             logins_disabled: true,
             forwarding: Some(Forwarding {
-                targets: vec![address("alice@far.example")],
+                targets: vec![crate::directory::Target {
+                    address: address("alice@far.example"),
+                    binding: crate::directory::Binding::Address,
+                }],
                 keeps_copy: true,
             }),
             sending_limits,

@@ -2,7 +2,7 @@
 
 use cassmail_mail::{AccountId, Address, Domain};
 
-use super::{AddressEntry, Profile};
+use super::{AddressEntry, Forwarding, Profile};
 
 /// An entry that may name a target.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +70,7 @@ impl Profile {
         let forwards = self
             .forwarding
             .into_iter()
-            .flat_map(|forwarding| forwarding.targets);
+            .flat_map(Forwarding::into_addresses);
         let deputies = self.deputies.into_iter().map(|deputy| deputy.address);
         forwards.chain(deputies).collect()
     }

@@ -65,13 +65,7 @@ async fn change_anything(administration: &Administration, random: &mut Random) {
         }
         4 => {
             administration
-                .add_deputy(
-                    &holder,
-                    Deputy {
-                        address: target,
-                        until: None,
-                    },
-                )
+                .add_deputy(&holder, Deputy::new(target, None))
                 .await
         }
         5 => administration.rename_account(&holder, &other).await,
@@ -197,7 +191,7 @@ async fn daily_commands_cost_the_same_in_a_larger_domain() {
         };
         costs.push(server.cost(Box::pin(commands)).await);
     }
-    assert_eq!(costs, [180; 2]);
+    assert_eq!(costs, [200; 2]);
 }
 
 #[tokio::test]
@@ -208,10 +202,7 @@ async fn a_target_that_is_added_in_a_cut_is_found_on_the_other_side_without_hint
     let there = cluster.server(1).await.services().administration;
 
     cluster.model.cut(1);
-    let deputy = Deputy {
-        address: address("anna"),
-        until: None,
-    };
+    let deputy = Deputy::new(address("anna"), None);
     here.add_deputy(&address("ann"), deputy).await.unwrap();
     cluster.model.heal(1);
     cluster.pass(Duration::from_mins(5)).await;

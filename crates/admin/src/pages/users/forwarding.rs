@@ -22,7 +22,7 @@ pub(super) fn in_words(forwarding: &Forwarding) -> Markup {
     }
 }
 
-fn addresses(all: &[Address]) -> Markup {
+fn addresses(all: &[impl ToString]) -> Markup {
     let names = all
         .iter()
         .map(|one| html! { bdi { (readable_name(&one.to_string())) } });

@@ -106,7 +106,7 @@ impl Administration {
             view,
             summary: AccountSummary {
                 address,
-                ..AccountSummary::of(profile, &credentials)
+                ..self.summary_of(profile, &credentials).await?
             },
         };
         self.read_parts(&mut status, parts).await?;

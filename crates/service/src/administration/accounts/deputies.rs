@@ -2,7 +2,7 @@
 
 use cassmail_directory::Resolution;
 use cassmail_mail::Address;
-use cassmail_store::directory::{Author, Deputy, Profile};
+use cassmail_store::directory::{Author, Deputy, Profile, Target};
 
 use crate::administration::older_nodes::NewerSetting;
 use crate::administration::{AdminResult, Administration, AdministrationError};
@@ -14,6 +14,7 @@ impl Administration {
     /// The deputies who get copies of an account's mail now, in the order in which they were added.
     pub async fn deputies(&self, address: &Address) -> AdminResult<Vec<Deputy>> {
         let (_, profile, _) = self.account(address).await?;
+        let profile = self.directory.without_ended_targets(profile).await?;
         Ok(self.present_deputies(profile.deputies))
     }
 
@@ -38,7 +39,12 @@ impl Administration {
             }
         }
         self.check_all_nodes_know(NewerSetting::Deputy).await?;
-        let present = self.present_deputies(profile.deputies.clone());
+
+        let current = self
+            .directory
+            .without_ended_targets(profile.clone())
+            .await?;
+        let present = self.present_deputies(current.deputies);
         let (same, others): (Vec<_>, Vec<_>) = present
             .iter()
             .partition(|there| self.is_same(&there.address, &deputy.address));
@@ -58,8 +64,14 @@ impl Administration {
                 .change_profile(id, removal.only_if_unchanged(&profile))
                 .await;
         }
+
+        let Target { address, binding } = self
+            .directory
+            .bind(self.directory.new_name(&deputy.address))
+            .await?;
         let new = Deputy {
-            address: self.directory.new_name(&deputy.address),
+            address,
+            binding,
             ..deputy
         };
         let change = Profile::DEPUTIES

@@ -60,6 +60,14 @@ enum CheckedPassword {
     Hashed(Credentials),
 }
 
+/// An account that can be created.
+struct CheckedAccount {
+    address: Address,
+    password: CheckedPassword,
+    /// Whether its address has had another account.
+    has_predecessor: bool,
+}
+
 /// An account to create.
 #[derive(Debug, Clone)]
 pub struct AccountRequest {
@@ -120,7 +128,7 @@ pub struct AccountSummary {
 }
 
 impl AccountSummary {
-    pub(super) fn of(profile: Profile, credentials: &Credentials) -> Self {
+    fn of(profile: Profile, credentials: &Credentials) -> Self {
         Self {
             address: profile.address,
             state: profile.state,
@@ -194,7 +202,15 @@ impl Administration {
 
     /// Creates an account.
     pub async fn create_account(&self, request: AccountRequest) -> AdminResult<()> {
-        let (address, password) = self.checked_account(&request).await?;
+        let CheckedAccount {
+            address,
+            password,
+            has_predecessor,
+        } = self.checked_account(&request).await?;
+        if has_predecessor {
+            self.delete_ended_targets(&address).await?;
+        }
+
         let new = NewAccount {
             address: address.clone(),
             credentials: self.credentials(&address, password, Vec::new()).await?,
@@ -237,7 +253,7 @@ impl Administration {
 
     /// Refuses what [`Administration::create_account`] refuses, and changes nothing.
     pub async fn check_account(&self, request: &AccountRequest) -> AdminResult<()> {
-        let (address, _) = self.checked_account(request).await?;
+        let address = self.checked_account(request).await?.address;
         let mut turn = self.admit_account(address.domain(), request.quota).await?;
         if self.cap_ledger.is_dry_run {
             turn.commit();
@@ -245,16 +261,20 @@ impl Administration {
         Ok(())
     }
 
-    /// The address and the password of an account that can be created.
-    async fn checked_account(
-        &self,
-        request: &AccountRequest,
-    ) -> AdminResult<(Address, CheckedPassword)> {
-        let (address, existing) = self.stored_entry_in_served_domain(&request.address).await?;
+    async fn checked_account(&self, request: &AccountRequest) -> AdminResult<CheckedAccount> {
+        let domain = self.hosted(request.address.domain()).await?;
+        let typed = request.address.with_domain(domain.name);
+        let address = self.directory.new_name(&typed);
         check_account_name(&address)?;
-        if existing.is_some() {
-            return Err(AdministrationError::AddressInUse(address));
-        }
+
+        let has_predecessor = match self.directory.entry(&typed).await? {
+            Some((stored, entry)) if entry.is_in_use() => {
+                return Err(AdministrationError::AddressInUse(stored));
+            }
+            Some((_, entry)) => entry.is_vacated(),
+            None => false,
+        };
+
         if request.awaits_import {
             self.check_all_nodes_know(NewerSetting::AwaitedImport)
                 .await?;
@@ -262,7 +282,11 @@ impl Administration {
         if request.logins_disabled {
             self.check_all_nodes_know(NewerSetting::LoginsOff).await?;
         }
-        Ok((address, self.checked_password(&request.password).await?))
+        Ok(CheckedAccount {
+            address,
+            password: self.checked_password(&request.password).await?,
+            has_predecessor,
+        })
     }
 
     /// Whether two addresses are spellings of one.
@@ -539,14 +563,25 @@ impl Administration {
             address,
             // A missing figure must not make the list fail.
             quota_usage: quota_usage.ok(),
-            ..AccountSummary::of(profile, &credentials)
+            ..self.summary_of(profile, &credentials).await?
         }))
     }
 
     /// One account without its usage, which changes even if the account is not changed.
     pub async fn account_summary(&self, address: &Address) -> AdminResult<AccountSummary> {
         let (_, profile, credentials) = self.account(address).await?;
-        Ok(AccountSummary::of(profile, &credentials))
+        self.summary_of(profile, &credentials).await
+    }
+
+    async fn summary_of(
+        &self,
+        mut profile: Profile,
+        credentials: &Credentials,
+    ) -> AdminResult<AccountSummary> {
+        // A summary has no deputies, so they need not be looked up.
+        profile.deputies.clear();
+        let profile = self.directory.without_ended_targets(profile).await?;
+        Ok(AccountSummary::of(profile, credentials))
     }
 
     /// The stored spelling of an address with its entry; without an entry, the spelling that a new

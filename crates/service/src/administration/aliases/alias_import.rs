@@ -252,10 +252,11 @@ impl Administration {
                 .map(|target| self.directory.canonical(target))
                 .collect()
         };
-        let (_, profile, _) = self.account(&address).await?;
-        match profile.forwarding {
+        let account = self.account_summary(&address).await?;
+        match account.forwarding {
             Some(there)
-                if there.keeps_copy == keeps_copy && names(&there.targets) == names(&others) =>
+                if there.keeps_copy == keeps_copy
+                    && names(&there.clone().into_addresses()) == names(&others) =>
             {
                 Ok(AliasAction::Keep)
             }

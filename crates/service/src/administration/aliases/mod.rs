@@ -3,9 +3,11 @@
 mod alias_import;
 pub(super) mod reference_search;
 mod references;
+mod successors;
 
 pub use alias_import::{AliasAction, AliasPlan, AliasRefusal, AliasVerdict, ForeignAlias};
 pub use references::{DeadEnd, Reference, ReferenceKind};
+pub use successors::MailSources;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +17,7 @@ use cassmail_store::directory::{
     AddressEntry, AddressFilter, AliasSenders, Change, Forwarding, Profile,
 };
 use cassmail_store::{ErrorKind, NewAlias};
+use futures_util::future::try_join_all;
 
 use super::accounts::{check_account_name, missing_is};
 use super::domains::cap_ledger::CapUse;
@@ -182,6 +185,8 @@ impl Administration {
             ..CapUse::default()
         };
         self.admit(&mut turn, change).await?;
+
+        self.prepare_for_successor(&address).await?;
         match self.changed(self.store.put_alias(address.clone(), alias).await) {
             Err(error) if error.kind() == ErrorKind::Conflict => {
                 Err(AdministrationError::AddressInUse(address))
@@ -234,7 +239,11 @@ impl Administration {
         change: ForwardingChange,
     ) -> AdminResult<()> {
         let (id, profile, _) = self.account(address).await?;
-        let old = profile.forwarding.clone();
+        let old = self
+            .directory
+            .without_ended_targets(profile.clone())
+            .await?
+            .forwarding;
         let old_copy = old.as_ref().map(|old| old.keeps_copy);
         let keeps_copy = change.keeps_copy.or(old_copy).unwrap_or(false);
         let targets = match change.targets {
@@ -246,7 +255,15 @@ impl Administration {
             Some(targets) if targets.len() > MAX_FORWARD_TARGETS => {
                 return Err(AdministrationError::TooManyTargets(MAX_FORWARD_TARGETS));
             }
-            Some(targets) => self.checked_targets(&profile.address, targets).await?,
+            Some(targets) => {
+                let addresses = self.checked_targets(&profile.address, targets).await?;
+                try_join_all(
+                    addresses
+                        .into_iter()
+                        .map(|address| self.directory.bind(address)),
+                )
+                .await?
+            }
             None => old.ok_or(AdministrationError::NoTarget)?.targets,
         };
         self.check_all_nodes_know(NewerSetting::AccountForward)

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashSet};
 use cassmail_directory::postmaster_of;
 use cassmail_mail::{AccountId, Address, Domain};
 use cassmail_store::directory::{
-    AddressEntry, AddressFilter, DomainEntry, Referrer, TargetPattern,
+    AddressEntry, AddressFilter, DomainEntry, Forwarding, Referrer, TargetPattern,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
@@ -17,8 +17,10 @@ use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 pub(crate) struct ReferenceSearch<'a> {
     administration: &'a Administration,
     domains: Vec<DomainEntry>,
-    /// The only domain whose accounts count; none for all.
-    accounts_of: Option<Domain>,
+    /// The only domains whose accounts a scan reads; none for all.
+    accounts_of: Option<HashSet<Domain>>,
+    /// Whether forwards and copies count that no longer get mail.
+    includes_ended: bool,
     /// The targets of all aliases and accounts, once they had to be read.
     scanned: Option<Vec<NamedTarget>>,
 }
@@ -37,14 +39,26 @@ impl<'a> ReferenceSearch<'a> {
             administration,
             domains: administration.domains().await?,
             accounts_of: None,
+            includes_ended: false,
             scanned: None,
         })
     }
 
-    /// Leaves out the forwards and deputies of accounts in other domains.
-    pub(super) fn with_accounts_of(self, domain: &Domain) -> Self {
+    /// Also finds the forwards and copies that no longer get mail.
+    pub(super) fn including_ended(self) -> Self {
         Self {
-            accounts_of: Some(domain.canonical()),
+            includes_ended: true,
+            ..self
+        }
+    }
+
+    /// Without an index, leaves out the forwards and deputies of accounts in other domains.
+    pub(super) fn scanning_accounts_of<'d>(
+        self,
+        domains: impl Iterator<Item = &'d Domain>,
+    ) -> Self {
+        Self {
+            accounts_of: Some(domains.map(Domain::canonical).collect()),
             ..self
         }
     }
@@ -163,7 +177,7 @@ impl<'a> ReferenceSearch<'a> {
     fn counts_accounts_of(&self, domain: &Domain) -> bool {
         self.accounts_of
             .as_ref()
-            .is_none_or(|only| *only == domain.canonical())
+            .is_none_or(|only| only.contains(&domain.canonical()))
     }
 
     fn targets_of_domains(&self) -> Vec<NamedTarget> {
@@ -248,20 +262,23 @@ impl<'a> ReferenceSearch<'a> {
     }
 
     async fn read_account(&self, id: AccountId) -> AdminResult<Vec<NamedTarget>> {
-        let profile = match self.administration.store.account(id).await? {
-            Some((profile, _)) if self.counts_accounts_of(profile.address.domain()) => profile,
-            _ => return Ok(Vec::new()),
+        let administration = self.administration;
+        let Some((mut profile, _)) = administration.store.account(id).await? else {
+            return Ok(Vec::new());
         };
+        profile.deputies = administration.present_deputies(profile.deputies);
+        if !self.includes_ended {
+            profile = administration
+                .directory
+                .without_ended_targets(profile)
+                .await?;
+        }
+
         let forwards = profile
             .forwarding
             .into_iter()
-            .flat_map(|forwarding| forwarding.targets);
-        let deputies = self
-            .administration
-            .present_deputies(profile.deputies)
-            .into_iter()
-            .map(|deputy| deputy.address);
-
+            .flat_map(Forwarding::into_addresses);
+        let deputies = profile.deputies.into_iter().map(|deputy| deputy.address);
         let mut named = NamedTarget::all(ReferenceKind::Forward, &profile.address, forwards);
         named.extend(NamedTarget::all(
             ReferenceKind::Copy,

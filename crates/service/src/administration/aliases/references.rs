@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cassmail_directory::Resolution;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::StoreError;
-use cassmail_store::directory::{AddressEntry, DomainEntry, Profile};
+use cassmail_store::directory::{AddressEntry, DomainEntry, Forwarding, Profile};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::reference_search::ReferenceSearch;
@@ -92,30 +92,33 @@ impl Administration {
     pub async fn targets_of(&self, address: &Address) -> AdminResult<Vec<Address>> {
         Ok(match self.stored_entry(address).await?.1 {
             Some(AddressEntry::Alias { targets, .. }) => targets,
-            Some(AddressEntry::Account { id, .. }) => {
-                let forwarding = self
-                    .store
-                    .account(id)
-                    .await?
-                    .and_then(|(profile, _)| profile.forwarding);
+            Some(AddressEntry::Account { .. }) => {
+                let forwarding = self.account_summary(address).await?.forwarding;
                 forwarding
-                    .map(|forwarding| forwarding.targets)
+                    .map(Forwarding::into_addresses)
                     .unwrap_or_default()
             }
             Some(AddressEntry::Removed { .. }) | None => Vec::new(),
         })
     }
 
-    /// The entries that lead to an address, directly or through aliases. Forwards and copies are
-    /// only searched in its own domain: without an index, each account has to be read for them.
+    /// The entries that lead to an address, directly or through aliases.
     pub async fn references_to(&self, address: &Address) -> AdminResult<Vec<Reference>> {
-        let address = self.directory.canonical(address);
+        self.references_to_any([self.directory.canonical(address)].into())
+            .await
+    }
+
+    /// The entries that lead to these canonical addresses. Without an index, forwards and copies
+    /// are only searched in their own domains, since each account has to be read for them.
+    pub(super) async fn references_to_any(
+        &self,
+        mut level: BTreeSet<Address>,
+    ) -> AdminResult<Vec<Reference>> {
         let mut search = ReferenceSearch::new(self)
             .await?
-            .with_accounts_of(address.domain());
+            .scanning_accounts_of(level.iter().map(Address::domain));
 
         let mut found = Vec::new();
-        let mut level = BTreeSet::from([address]);
         let mut seen = level.clone();
         while !level.is_empty() {
             let leading = search.meaning(&level).await?;
@@ -201,10 +204,16 @@ impl Administration {
             Some(AddressEntry::Account { .. }) => {
                 let (id, profile, _) = self.account(holder).await?;
                 let mut forwarding = profile.forwarding.clone();
-                forwarding.take_if(|it| !it.targets.contains(old));
+                forwarding.take_if(|forwarding| {
+                    forwarding
+                        .targets
+                        .iter()
+                        .all(|target| target.address != *old)
+                });
                 forwarding
                     .iter_mut()
-                    .flat_map(|it| &mut it.targets)
+                    .flat_map(|forwarding| &mut forwarding.targets)
+                    .map(|target| &mut target.address)
                     .for_each(replace);
                 let deputy = profile.deputies.iter().find(|it| it.address == *old);
                 let mut renamed = deputy.cloned();

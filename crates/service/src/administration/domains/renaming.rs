@@ -99,6 +99,8 @@ impl Administration {
             let renaming = vec![(String::new(), Some(StoredRenaming { at }))];
             put_user_page_items(&*self.store, id, renaming).await?;
         }
+
+        self.prepare_for_successor(&to).await?;
         let moved = self.store.rename_account(from.clone(), to.clone()).await;
         match self.changed(moved) {
             Err(error) if error.kind() == ErrorKind::Missing => {
@@ -362,6 +364,8 @@ impl Administration {
         if !is_free_for_alias(there.as_ref(), &from, &targets) {
             return Err(AdministrationError::AddressInUse(to));
         }
+
+        self.prepare_for_successor(&to).await?;
         let senders = entry.senders();
         self.store
             .put_alias(to.clone(), NewAlias { targets, senders })

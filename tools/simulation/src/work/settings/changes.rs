@@ -129,10 +129,7 @@ impl<'a> Draw<'a> {
                     .await;
             }
             Setting::Deputy if self.is_on => {
-                let deputy = Deputy {
-                    address: target.clone(),
-                    until: None,
-                };
+                let deputy = Deputy::new(target.clone(), None);
                 self.set(target, ON, admin.add_deputy(account, deputy))
                     .await;
             }

@@ -14,7 +14,8 @@ use cassmail_service::administration::administrators::{
 use cassmail_service::administration::mail::{Marked, RulesScope};
 use cassmail_service::{Administration, AdministrationError, ServiceOptions};
 use cassmail_store::directory::{
-    AccountState, AliasSenders, OwnStsMode, Quota, Retention, Rights, SelfService, SendingLimits,
+    AccountState, AliasSenders, Forwarding, OwnStsMode, Quota, Retention, Rights, SelfService,
+    SendingLimits,
 };
 use cassmail_store::sets::sending_stops;
 use cassmail_store::unseal;
@@ -213,7 +214,7 @@ impl Observer<'_> {
 
         let forward = summary
             .forwarding
-            .map(|forwarding| forwarding.targets)
+            .map(Forwarding::into_addresses)
             .unwrap_or_default();
         let deputies: Vec<_> = admin
             .deputies(account)

@@ -1,0 +1,71 @@
+//! Binds forwards and copies to accounts, and finds those that have ended with their account.
+
+use cassmail_mail::Address;
+use cassmail_store::StoreResult;
+use cassmail_store::directory::{AddressEntry, Binding, Profile, Target};
+
+use super::Directory;
+
+impl Directory {
+    /// The target of a new forward or copy.
+    pub async fn bind(&self, address: Address) -> StoreResult<Target> {
+        let binding = match self.own_entry(&address).await? {
+            Some(AddressEntry::Account { id, .. }) => Binding::Account(id),
+            Some(AddressEntry::Alias { .. } | AddressEntry::Removed { .. }) => Binding::Address,
+            None => Binding::Open,
+        };
+        Ok(Target { address, binding })
+    }
+
+    /// A profile without the forwards and copies whose accounts were removed.
+    pub async fn without_ended_targets(&self, mut profile: Profile) -> StoreResult<Profile> {
+        for deputy in std::mem::take(&mut profile.deputies) {
+            if !self.has_ended(&deputy.target()).await? {
+                profile.deputies.push(deputy);
+            }
+        }
+
+        if let Some(forwarding) = &mut profile.forwarding {
+            for target in std::mem::take(&mut forwarding.targets) {
+                if !self.has_ended(&target).await? {
+                    forwarding.targets.push(target);
+                }
+            }
+        }
+        profile
+            .forwarding
+            .take_if(|forwarding| forwarding.targets.is_empty());
+        Ok(profile)
+    }
+
+    /// Whether the account of a target was removed. For an open binding, that shows only while the
+    /// address is free, so such targets are deleted before it is used again.
+    pub(super) async fn has_ended(&self, target: &Target) -> StoreResult<bool> {
+        Ok(match target.binding {
+            Binding::Account(id) => self.store.look_up(id).await?.is_none(),
+            Binding::Address => false,
+            Binding::Open => self
+                .own_entry(&target.address)
+                .await?
+                .is_some_and(|entry| entry.is_vacated()),
+        })
+    }
+
+    /// The entry of an address, or else of the address without its tag. The catch-all and the
+    /// postmaster do not count. None if the domain is not served here.
+    async fn own_entry(&self, address: &Address) -> StoreResult<Option<AddressEntry>> {
+        let Some((address, _)) = self.in_its_domain(address).await? else {
+            return Ok(None);
+        };
+
+        let untagged = self.without_tag(&address);
+        for candidate in [address].into_iter().chain(untagged) {
+            if let Some((_, entry)) = self.entry(&candidate).await?
+                && (entry.is_in_use() || entry.is_vacated())
+            {
+                return Ok(Some(entry));
+            }
+        }
+        Ok(None)
+    }
+}

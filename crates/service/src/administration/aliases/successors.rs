@@ -1,0 +1,133 @@
+//! Hands an address to its next holder: what was given to the former account is deleted, and what
+//! names the address is reported.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use cassmail_mail::Address;
+use cassmail_store::directory::{Author, Profile};
+
+use super::reference_search::ReferenceSearch;
+use super::{Reference, ReferenceKind};
+use crate::administration::{AdminResult, Administration, AdministrationError};
+
+/// Maximum time of a search whose result is only shown, and what each address adds to it.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
+const SEARCH_TIME_PER_ADDRESS: Duration = Duration::from_millis(5);
+
+/// Attempts to change an account. An import may create several of its former targets at once.
+const MAX_ATTEMPTS: usize = 5;
+
+/// The entries that lead to an address; none if the search has failed, or has taken too long.
+pub type MailSources = Option<Vec<Reference>>;
+
+impl Administration {
+    /// The entries that lead to each of these addresses, from one search of bounded time.
+    pub async fn mail_sources(&self, addresses: &[Address]) -> Vec<MailSources> {
+        let addresses: Vec<_> = addresses
+            .iter()
+            .map(|address| self.directory.canonical(address))
+            .collect();
+        let timeout = SEARCH_TIMEOUT
+            + SEARCH_TIME_PER_ADDRESS * u32::try_from(addresses.len()).unwrap_or(u32::MAX);
+        let references = tokio::select! {
+            biased;
+            found = self.references_to_any(addresses.iter().cloned().collect()) => found.ok(),
+            () = self.clock.sleep(timeout) => None,
+        };
+        let Some(references) = references else {
+            return vec![None; addresses.len()];
+        };
+
+        let mut by_target = BTreeMap::<_, Vec<_>>::new();
+        for reference in references {
+            by_target
+                .entry(reference.meant.clone())
+                .or_default()
+                .push(reference);
+        }
+        addresses
+            .into_iter()
+            .map(|address| Some(self.leading_to(address, &by_target)))
+            .collect()
+    }
+
+    fn leading_to(
+        &self,
+        address: Address,
+        by_target: &BTreeMap<Address, Vec<Reference>>,
+    ) -> Vec<Reference> {
+        let mut found = Vec::new();
+        let mut seen = BTreeSet::from([address.clone()]);
+        let mut pending = vec![address];
+        while let Some(address) = pending.pop() {
+            for reference in by_target.get(&address).into_iter().flatten() {
+                let holder = self.directory.canonical(&reference.holder);
+                if reference.kind == ReferenceKind::Alias && seen.insert(holder.clone()) {
+                    pending.push(holder);
+                }
+                found.push(reference.clone());
+            }
+        }
+        found
+    }
+
+    /// Call it before an address gets an account or an alias.
+    pub(crate) async fn prepare_for_successor(&self, address: &Address) -> AdminResult<()> {
+        match self.directory.entry(address).await? {
+            Some((_, entry)) if entry.is_vacated() => self.delete_ended_targets(address).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Deletes the forwards and copies that were given to a former account of a free address.
+    /// Those without its ID would otherwise reach the successor, and on older nodes all would.
+    pub(crate) async fn delete_ended_targets(&self, address: &Address) -> AdminResult<()> {
+        let address = BTreeSet::from([self.directory.canonical(address)]);
+        let references = ReferenceSearch::new(self)
+            .await?
+            .including_ended()
+            .meaning(&address)
+            .await?;
+
+        for Reference { kind, holder, .. } in references {
+            if let ReferenceKind::Forward | ReferenceKind::Copy = kind {
+                self.delete_ended_targets_of(holder).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete_ended_targets_of(&self, holder: Address) -> AdminResult<()> {
+        self.store.fetch_address(holder.clone()).await?;
+        for _ in 0..MAX_ATTEMPTS {
+            match self.try_to_delete_ended_targets(&holder).await {
+                Err(AdministrationError::ConcurrentChange(_)) => {}
+                Err(AdministrationError::NoSuchAccount(_)) => return Ok(()),
+                result => return result,
+            }
+        }
+        Err(AdministrationError::ConcurrentChange(holder))
+    }
+
+    async fn try_to_delete_ended_targets(&self, holder: &Address) -> AdminResult<()> {
+        let (id, stored, _) = self.account(holder).await?;
+        let current = self.directory.without_ended_targets(stored.clone()).await?;
+        if current == stored {
+            return Ok(());
+        }
+
+        let ended_deputies = stored
+            .deputies
+            .iter()
+            .filter(|deputy| !current.deputies.contains(deputy));
+        let forwarding = (current.forwarding != stored.forwarding).then_some(current.forwarding);
+        // A change that a person makes at the same time has to win.
+        let change = Profile::FORWARDING
+            .set_if_given(forwarding)
+            .and(Profile::DEPUTIES.remove(ended_deputies))
+            .by(Author::Server)
+            .only_if_unchanged(&stored);
+        self.change_profile(id, &stored, change).await
+    }
+}
