@@ -7,10 +7,11 @@ use cassmail_store::directory::{AccountState, Scope};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::addresses::SourcesInfo;
 use super::quota::{LimitsInfo, QuotaInfo, RequestedQuota, UsageInfo};
 use super::retention::{Mode, RetentionInfo};
 use super::sending_limits::SendingLimitsInfo;
-use super::{DomainPage, Endpoint, List, ListRange, domains_of, schemas};
+use super::{DomainPage, Endpoint, List, ListRange, Maybe, domains_of, schemas};
 
 pub const LIST: Endpoint<(), Query<DomainPage>, List<AccountInfo>> =
     Endpoint::get("/v1/accounts", Scope::AccountsRead)
@@ -28,9 +29,10 @@ pub const LIST_PASSWORDS: Endpoint<Domain, Query<ListRange>, List<StoredPassword
         .audited("read the password hashes of {0}")
         .records_reader();
 
-pub const ADD: Endpoint<(), Json<NewAccount>, ()> =
+/// Versions before 0.5.0 answer without a body.
+pub const ADD: Endpoint<(), Json<NewAccount>, Maybe<SourcesInfo>> =
     Endpoint::create("/v1/accounts", Scope::AccountsWrite)
-        .summary("Creates an account.")
+        .summary("Creates an account, and names what already leads to its address.")
         .audited("created the account {0}")
         .domains_in(|new| domains_of([&new.address]));
 
@@ -236,6 +238,8 @@ pub struct ImportResult {
     #[schema(required = true)]
     pub canonical_address: String,
     pub problem: Option<String>,
+    #[serde(flatten)]
+    pub sources: SourcesInfo,
 }
 
 /// The problem of an account whose address an earlier one of the same import has.

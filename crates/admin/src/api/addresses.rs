@@ -1,5 +1,7 @@
 //! `/v1/addresses`: whether mail for an address arrives, and which entries depend on it.
 
+use std::fmt;
+
 use axum::Json;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::directory::Scope;
@@ -52,5 +54,53 @@ impl DeliveryInfo {
             dead.map(|target| format!("{target} gets no mail: it does not exist, or is disabled"));
         let no_one = (!self.delivers).then(|| format!("{name} now delivers to no one"));
         dead.chain(no_one).collect()
+    }
+}
+
+/// What passes mail on to an account, directly or through aliases, in the domains of the caller.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = MailSources)]
+pub struct SourcesInfo {
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<SourceInfo>,
+    /// Whether the search has failed or was given up; then `/v1/addresses/{address}/references`
+    /// has the sources.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sources_unknown: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = MailSource)]
+pub struct SourceInfo {
+    #[schema(schema_with = schemas::reference_kind)]
+    pub kind: String,
+    /// The address of the alias, account or postmaster; for a catch-all, `@` and its domain.
+    pub address: String,
+}
+
+impl SourcesInfo {
+    /// A clause about an account with these sources; none if it is known to have none.
+    pub fn remark(&self) -> Option<String> {
+        const MAX_NAMED_SOURCES: usize = 10;
+        if self.sources_unknown {
+            return Some("may get the mail of other addresses; not all were searched".to_owned());
+        }
+
+        let mut names: Vec<_> = self
+            .sources
+            .iter()
+            .take(MAX_NAMED_SOURCES)
+            .map(ToString::to_string)
+            .collect();
+        if self.sources.len() > names.len() {
+            names.push(format!("and {} more", self.sources.len() - names.len()));
+        }
+        (!names.is_empty()).then(|| format!("also gets the mail of {}", names.join(", ")))
+    }
+}
+
+impl fmt::Display for SourceInfo {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.address, self.kind)
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! It is kept apart from the account and the domain, so that their `ETag` changes only with them.
 
+use std::collections::HashSet;
+
 use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
@@ -10,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::accounts::AccountInfo;
+use super::addresses::{SourceInfo, SourcesInfo};
+use super::copies::CopyInfo;
 use super::quota::UsageInfo;
 use super::{Endpoint, Maybe};
 
@@ -62,6 +66,23 @@ pub struct AccountOverview {
     /// Whether all aliases were searched. Those of its own domain come first; on a large server,
     /// `/v1/addresses/{address}/references` has all.
     pub has_all_aliases: bool,
+    #[serde(flatten)]
+    pub sources: SourcesInfo,
+    /// Who gets a copy of its new mail.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<CopyInfo>,
+}
+
+impl AccountOverview {
+    /// The sources that are not among its aliases.
+    pub fn other_sources(&self) -> Vec<&SourceInfo> {
+        let aliases: HashSet<_> = self.aliases.iter().map(|alias| &alias.address).collect();
+        self.sources
+            .sources
+            .iter()
+            .filter(|source| !aliases.contains(&source.address))
+            .collect()
+    }
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

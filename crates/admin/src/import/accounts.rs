@@ -125,6 +125,10 @@ impl Batches<'_> {
                 } else {
                     self.created.insert(result.canonical_address.clone());
                     record(self.report, account);
+                    if let Some(remark) = result.sources.remark() {
+                        self.report
+                            .note(account.line, format!("this account {remark}"));
+                    }
                 }
             }
         }

@@ -12,6 +12,7 @@ use cassmail_service::administration::aliases::ForwardingChange;
 use cassmail_store::directory::{AccountState, DomainAccess, Quota};
 use futures_util::StreamExt as _;
 
+use super::addresses::{sources_of, sources_of_each};
 use super::aliases::read_targets;
 use super::{Api, ApiResult, Call, Routes, quota};
 use crate::api::accounts::{
@@ -19,10 +20,11 @@ use crate::api::accounts::{
     LIST_PASSWORDS, LoginsChange, NewAccount, NewState, PasswordChange, REMOVE, RENAME, Renaming,
     SET_FORWARD, SET_LOGINS, SET_PASSWORD, SET_STATE, SHOW, StoredPasswordInfo,
 };
+use crate::api::addresses::SourcesInfo;
 use crate::api::quota::{QuotaInfo, QuotaUsageInfo};
 use crate::api::retention::{Mode, RetentionInfo};
 use crate::api::sending_limits::SendingLimitsInfo;
-use crate::api::{DomainPage, List, ListRange, field, optional, page_size};
+use crate::api::{DomainPage, List, ListRange, Maybe, field, optional, page_size};
 use crate::problem::Problem;
 
 pub(super) fn serve(routes: Routes) -> Routes {
@@ -111,14 +113,17 @@ async fn list_passwords(
     Ok(List(stored.map(StoredPasswordInfo::from).collect()))
 }
 
-async fn add(api: Api, call: Call<(), Json<NewAccount>>) -> ApiResult<()> {
+async fn add(api: Api, call: Call<(), Json<NewAccount>>) -> ApiResult<Maybe<SourcesInfo>> {
+    let rights = &call.by.rights;
+    let address = field("address", &call.input.address)?;
     create(
         &api,
-        &call.by.rights.domain_access,
+        &rights.domain_access,
         call.input.0,
         ImportMode::Create,
     )
-    .await
+    .await?;
+    Ok(Maybe(Some(sources_of(&api, rights, address).await)))
 }
 
 /// Whether an import changes the store.
@@ -182,10 +187,22 @@ pub(super) async fn import_all(
                 address,
                 canonical_address,
                 problem,
+                sources: SourcesInfo::default(),
             }
         }
     });
-    List(imported.buffered(MAX_CONCURRENT_IMPORTS).collect().await)
+    let mut results: Vec<_> = imported.buffered(MAX_CONCURRENT_IMPORTS).collect().await;
+
+    let (addresses, created): (Vec<_>, Vec<_>) = results
+        .iter_mut()
+        .filter(|result| result.problem.is_none())
+        .filter_map(|result| Some((result.address.parse::<Address>().ok()?, result)))
+        .unzip();
+    let sources = sources_of_each(api, &call.by.rights, &addresses).await;
+    for (result, sources) in created.into_iter().zip(sources) {
+        result.sources = sources;
+    }
+    List(results)
 }
 
 async fn remove(api: Api, call: Call<Address, ()>) -> ApiResult<()> {

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use cassmail_mail::{Address, Domain};
-use cassmail_service::administration::aliases::{DeadEnd, Reference, ReferenceKind};
+use cassmail_service::administration::aliases::{DeadEnd, MailSources, Reference, ReferenceKind};
+use cassmail_store::directory::{Rights, Scope};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
 use crate::api::addresses::{
-    DeliveryInfo, LIST_DOMAIN_REFERENCES, LIST_REFERENCES, ReferenceInfo, SHOW,
+    DeliveryInfo, LIST_DOMAIN_REFERENCES, LIST_REFERENCES, ReferenceInfo, SHOW, SourceInfo,
+    SourcesInfo,
 };
 
 pub(super) fn serve(routes: Routes) -> Routes {
@@ -59,22 +61,66 @@ async fn list_domain_references(
 async fn shown(api: &Api, references: Vec<Reference>) -> ApiResult<List<ReferenceInfo>> {
     let probes = references.iter().map(probe).cloned().collect();
     let dead = api.administration.local_dead_ends(probes).await?;
-    let shown = references.iter().map(|one| {
-        let (kind, address) = match one.kind {
-            ReferenceKind::Alias => ("alias", one.holder.to_string()),
-            ReferenceKind::CatchAll => ("catch-all", format!("@{}", one.holder.domain())),
-            ReferenceKind::Postmaster => ("postmaster", one.holder.to_string()),
-            ReferenceKind::Forward => ("forward", one.holder.to_string()),
-            ReferenceKind::Copy => ("copy", one.holder.to_string()),
-        };
+    let shown = references.iter().map(|reference| {
+        let SourceInfo { kind, address } = reference.into();
         ReferenceInfo {
-            kind: kind.to_owned(),
+            kind,
             address,
-            target: one.target.to_string(),
-            delivers: !dead.contains_key(probe(one)),
+            target: reference.target.to_string(),
+            delivers: !dead.contains_key(probe(reference)),
         }
     });
     Ok(List(shown.collect()))
+}
+
+impl From<&Reference> for SourceInfo {
+    fn from(Reference { kind, holder, .. }: &Reference) -> Self {
+        let (kind, address) = match kind {
+            ReferenceKind::Alias => ("alias", holder.to_string()),
+            ReferenceKind::CatchAll => ("catch-all", format!("@{}", holder.domain())),
+            ReferenceKind::Postmaster => ("postmaster", holder.to_string()),
+            ReferenceKind::Forward => ("forward", holder.to_string()),
+            ReferenceKind::Copy => ("copy", holder.to_string()),
+        };
+        Self {
+            kind: kind.to_owned(),
+            address,
+        }
+    }
+}
+
+/// The sources of each of these addresses, as far as the caller may see them.
+pub(super) async fn sources_of_each(
+    api: &Api,
+    rights: &Rights,
+    addresses: &[Address],
+) -> Vec<SourcesInfo> {
+    if addresses.is_empty() || !rights.scopes.contains(&Scope::AccountsRead) {
+        return vec![SourcesInfo::default(); addresses.len()];
+    }
+
+    let visible = |references: MailSources| SourcesInfo {
+        sources_unknown: references.is_none(),
+        sources: references
+            .iter()
+            .flatten()
+            .filter(|reference| rights.domain_access.has(reference.holder.domain()))
+            .map(SourceInfo::from)
+            .collect(),
+    };
+    api.administration
+        .mail_sources(addresses)
+        .await
+        .into_iter()
+        .map(visible)
+        .collect()
+}
+
+pub(super) async fn sources_of(api: &Api, rights: &Rights, address: Address) -> SourcesInfo {
+    sources_of_each(api, rights, &[address])
+        .await
+        .pop()
+        .unwrap_or_default()
 }
 
 /// The address whose mail shows whether an entry delivers. A catch-all has none of its own.

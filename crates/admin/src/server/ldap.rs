@@ -114,7 +114,7 @@ async fn apply(client: &Client, address: &str, outcome: &mut Outcome) -> ApiResu
                 logins_disabled: false,
                 awaits_import: false,
             };
-            client.ask(&ADD, [], Json(account)).await
+            client.ask(&ADD, [], Json(account)).await.map(drop)
         }
         Outcome::Converted => {
             let change = PasswordSourceChange {

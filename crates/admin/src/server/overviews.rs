@@ -8,6 +8,7 @@ use cassmail_service::administration::domains::DomainFigures;
 use cassmail_service::administration::search::MAX_ACCOUNT_READS;
 use cassmail_store::sets::LoginDay;
 
+use super::addresses::sources_of;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::Maybe;
 use crate::api::accounts::AccountInfo;
@@ -64,7 +65,10 @@ async fn of_account(api: Api, call: Call<Address, ()>) -> ApiResult<Json<Account
         address: alias.address.to_string(),
         is_only_target: alias.targets.len() == 1,
     });
+    let deputies = api.administration.deputies(address).await?;
     Ok(Json(AccountOverview {
+        sources: sources_of(&api, &call.by.rights, address.clone()).await,
+        copies: deputies.into_iter().map(Into::into).collect(),
         row: AccountRow::of(status, api.retention_mode()),
         aliases: aliases.collect(),
         has_all_aliases: found.is_complete,

@@ -34,7 +34,7 @@ async fn an_account_is_added_listed_and_removed() {
     let api = TestApi::with_accounts().await;
     let body = json!({ "address": "Dave@HERE.example", "password": "open sesame" });
     let made = api.post("/v1/accounts", &body).await;
-    assert_eq!((made.status.as_u16(), made.text.as_str()), (201, ""));
+    assert_eq!((made.status.as_u16(), made.text.as_str()), (201, "{}"));
     let all = [
         "bob@here.example enabled",
         "carol@here.example enabled",

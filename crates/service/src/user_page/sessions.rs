@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, UnixTime, hex};
-use cassmail_store::directory::{Forwarding, SelfService};
+use cassmail_store::directory::{Deputy, Forwarding, SelfService};
 use cassmail_store::sets::{StoredSession, put_user_page_items, user_page_items};
 use cassmail_telemetry::{Label as _, Outcome, chain, event};
 use cassmail_wire::Source;
@@ -46,6 +46,8 @@ pub struct UserSession {
     pub forwarding: Option<Forwarding>,
     /// Whether the user may change that.
     pub may_forward: bool,
+    /// Who gets a copy of its new mail.
+    pub deputies: Vec<Deputy>,
     /// Whether its mail is still fetched from an old server, with its password.
     pub is_moving: bool,
     /// Whether its password is in LDAP.
@@ -189,6 +191,7 @@ impl UserPageService {
             uses_ldap: credentials.uses_ldap(),
             address: profile.address,
             forwarding: profile.forwarding,
+            deputies: self.administration.present_deputies(profile.deputies),
             may_forward: domain.self_service == SelfService::WithForwarding,
             retention: rule.map(|rule| rule.limits()).unwrap_or_default(),
             form_token: digest("form", token),

@@ -9,8 +9,8 @@ use super::passwords::sent_password;
 use super::{page_of, read};
 use crate::api::accounts::{self, LoginsChange, NewAccount, NewState, Renaming};
 use crate::api::imports::{self, ImportEnd};
-use crate::api::overviews;
 use crate::api::trash::{self, TrashFilter};
+use crate::api::{Maybe, overviews};
 use crate::pages::domains::no_domain;
 use crate::pages::frame::{Outcome, Page, PageUser, Submission, Tab, go_to, query};
 use crate::pages::parts::{
@@ -51,10 +51,14 @@ pub(super) async fn add(sent: Submission) -> Outcome {
         awaits_import: false,
         logins_disabled: false,
     });
-    sent.change(&accounts::ADD, [], &new).await?;
+    let Maybe(sources) = sent.change(&accounts::ADD, [], &new).await?;
+
+    let remark = sources
+        .and_then(|sources| sources.remark())
+        .map_or_else(String::new, |remark| format!(" It {remark}."));
     go_to(
         account_path(&new.address),
-        format!("{} was created.", readable_name(&new.address)),
+        format!("{} was created.{remark}", readable_name(&new.address)),
     )
 }
 
@@ -161,6 +165,9 @@ pub(super) async fn remove_form(user: PageUser, Path(address): Path<String>) -> 
             Ok(0) => {}
             Ok(messages) => { " Its trash goes, too, with " (count(messages, "message")) "." }
             Err(_) => " Any mail in its trash goes, too.",
+        }
+        @if let Some(remark) = shown.sources.remark() {
+            " It " (remark) ". Forwards and copies to it end; the others keep its address."
         }
         @if !lone.is_empty() {
             " Mail for " (count(lone.len(), "alias")) " will reach nobody: "

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use super::at;
 use crate::api::overviews::{self, AccountOverview, AccountRow};
 use crate::api::{
-    List, accounts, app_passwords, copies, imports, mailboxes, messages, queue, senders, vacation,
+    List, accounts, app_passwords, imports, mailboxes, messages, queue, senders, vacation,
 };
 use crate::pages::frame::{Outcome, Page, PageUser, Shown, Tab, path, query};
 use crate::pages::parts::{
@@ -108,7 +108,7 @@ async fn mailbox(user: &PageUser, shown: &AccountOverview) -> Shown {
             "Limit: " (rules::quota_words(account.limits.as_ref())) "."
         }
     };
-    rows.setting("Quota", quota, change("quota"));
+    rows.setting("Usage and quota", quota, change("quota"));
     rules::add_retention(
         &mut rows,
         user,
@@ -124,13 +124,14 @@ async fn mailbox(user: &PageUser, shown: &AccountOverview) -> Shown {
     };
     let add = user.offer(&accounts::ADD, query("/new/alias", &[("target", address)]));
     rows.add("Aliases", aliases, button_link(add, "Add alias"));
+    add_sources(&mut rows, shown);
     let targets = account.forward_to.iter().map(|target| user.address(target));
     let forward = html! {
         (some_or("Off", targets, account.forward_to.len()))
         @if !account.forward_to.is_empty() && account.keep_copy { "; it keeps a copy" }
     };
     rows.setting("Forward", forward, change("forward"));
-    let List(copies) = user.get(&copies::LIST, [address], &()).await?;
+    let copies = &shown.copies;
     let deputies = copies.iter().map(|copy| user.address(&copy.to));
     rows.setting(
         "Copies for deputies",
@@ -141,6 +142,24 @@ async fn mailbox(user: &PageUser, shown: &AccountOverview) -> Shown {
     rows.setting("Vacation reply", vacation_state(&reply), change("vacation"));
     rules::add_incoming(&mut rows, address);
     Ok(rows.titled("Mail"))
+}
+
+/// Names the other mail that the owner of the account can read.
+fn add_sources(rows: &mut Rows, shown: &AccountOverview) {
+    const MAX_SHOWN_SOURCES: usize = 20;
+    let sources = shown.other_sources();
+    let text = html! {
+        @for source in sources.iter().take(MAX_SHOWN_SOURCES) {
+            div { (readable_name(&source.address)) " (" (source.kind) ")" }
+        }
+        @if sources.len() > MAX_SHOWN_SOURCES {
+            "and " (sources.len() - MAX_SHOWN_SOURCES) " more"
+        }
+        @if shown.sources.sources_unknown { (quiet("Unknown: the search was not completed")) }
+    };
+    if shown.sources.sources_unknown || !sources.is_empty() {
+        rows.add("Also gets the mail of", text, "");
+    }
 }
 
 async fn access(user: &PageUser, row: &AccountRow) -> Shown {

@@ -12,7 +12,7 @@ use crate::api::overviews::AccountRow;
 use crate::api::{List, app_passwords, vacation};
 use crate::pages::frame::{Outcome, Page, Tab};
 use crate::pages::parts::{
-    Rows, caution, count, joined, percent_full, quiet, size, usage, vacation_state,
+    Rows, caution, count, joined, percent_full, quiet, readable_name, size, usage, vacation_state,
 };
 use crate::problem::Problem;
 
@@ -84,6 +84,14 @@ async fn mail(user: &User, account: &AccountInfo) -> Result<Rows, Problem> {
             state,
             session.may_forward.then(|| "/forwarding".into()),
         );
+    }
+    if !session.deputies.is_empty() {
+        let names = html! {
+            @for deputy in &session.deputies {
+                div { (readable_name(&deputy.address.to_string())) }
+            }
+        };
+        rows.add("Copies of new mail go to", names, "");
     }
     Ok(rows)
 }

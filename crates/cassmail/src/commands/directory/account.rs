@@ -159,9 +159,18 @@ async fn add_account(client: &Client, address: String, source: PasswordSource) -
         awaits_import: false,
         logins_disabled: false,
     });
-    call(client, &accounts::ADD, [], &account).await?;
+    create(client, &account).await?;
 
     warn_if_short(client, &password).await;
+    Ok(())
+}
+
+/// Creates an account, and names the mail that it inherits with its address.
+async fn create(client: &Client, account: &Json<NewAccount>) -> Outcome {
+    let sources = call(client, &accounts::ADD, [], account).await?.typed;
+    if let Some(remark) = sources.and_then(|sources| sources.remark()) {
+        print::remark(format!("{} {remark}", account.address));
+    }
     Ok(())
 }
 
@@ -228,6 +237,7 @@ async fn disable_account(client: &Client, address: &str) -> Outcome {
 }
 
 async fn remove_account(client: &Client, address: &str, is_confirmed: bool) -> Outcome {
+    warnings::before_removal(client, address).await;
     if !is_confirmed && can_ask() {
         let mailbox = call(client, &mailboxes::SHOW, [address], &()).await?;
         let messages = print::count(mailbox.messages, "message", "messages");

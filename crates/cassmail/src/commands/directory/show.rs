@@ -11,7 +11,7 @@ use cassmail_server::print;
 use super::domain::setting_notes;
 use super::{figures, forward, mta_sts, sending_limits};
 use crate::commands::api::call;
-use crate::commands::output::{day, moment, print_json, word};
+use crate::commands::output::{day, moment, prefixed, print_json, word};
 use crate::commands::{quota, retention};
 
 fn line(name: &str, value: impl Display) {
@@ -70,6 +70,19 @@ pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outco
     ]);
     for alias in &overview.aliases {
         line("alias", &alias.address);
+    }
+    for source in overview.other_sources() {
+        line("mail of", source);
+    }
+    for copy in &overview.copies {
+        line(
+            "copies to",
+            copy.to.clone() + &prefixed(" until ", copy.until.as_ref()),
+        );
+    }
+
+    if overview.sources.sources_unknown {
+        print::remark("the search for other addresses that lead here was not completed");
     }
     if !overview.has_all_aliases {
         print::remark("not all aliases were searched; list all with: cassmail alias list");

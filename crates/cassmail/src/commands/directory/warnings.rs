@@ -44,6 +44,17 @@ pub(super) async fn of_disabled(client: &Client, address: &str) {
     warn(&all.iter().filter_map(to_no_one).collect::<Vec<_>>());
 }
 
+/// Names the forwards and copies that end with an account. Afterwards they are no longer listed.
+pub(super) async fn before_removal(client: &Client, address: &str) {
+    let warnings: Vec<_> = references(client, &addresses::LIST_REFERENCES, address)
+        .await
+        .iter()
+        .filter(|reference| matches!(reference.kind.as_str(), "forward" | "copy"))
+        .map(|reference| format!("{} will no longer reach {address}", described(reference)))
+        .collect();
+    warn(&warnings);
+}
+
 /// Warns of the references to a removed address.
 pub(super) async fn of_removed(client: &Client, address: &str) {
     let all = references(client, &addresses::LIST_REFERENCES, address).await;
