@@ -412,7 +412,7 @@ impl Pop3Handler {
             Ok(()) => {
                 self.service
                     .trash
-                    .remove(user.id, ids.clone(), timeout)
+                    .remove(user.id, user.address.domain(), ids.clone(), timeout)
                     .await
             }
             Err(error) => Err(error),

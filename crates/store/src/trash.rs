@@ -15,8 +15,9 @@ use crate::{
 /// Entries that [`trash_pages`] reads at once.
 const PAGE_SIZE: usize = 1000;
 
-/// The only key of [`ItemSet::Trash`].
+/// The keys of [`ItemSet::Trash`]: the days of the server, and whether a domain has had its own.
 const DAYS: &str = "days";
+const DOMAINS: &str = "domains";
 
 /// When a message was removed, and how long it is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -183,7 +184,8 @@ pub async fn trash_usage(
     Ok(total)
 }
 
-/// For how many days removed messages are kept; none if the trash was never on, and so is empty.
+/// For how many days removed messages are kept, unless their domain has its own days. None if no
+/// trash was ever on, so that all are empty.
 ///
 /// The setting is in the store, not in the configuration file: there, a single node with an
 /// outdated file would destroy mail.
@@ -192,6 +194,7 @@ pub async fn trash_days(store: &dyn ItemSets) -> StoreResult<Option<u16>> {
     items
         .remove(DAYS)
         .map(|days| days.try_into().map(u16::from_be_bytes))
+        .or_else(|| items.contains_key(DOMAINS).then_some(Ok(0)))
         .transpose()
         .map_err(|_| StoreError::new(ErrorKind::Corrupt, ItemSet::Trash.read_verb()))
 }
@@ -200,4 +203,11 @@ pub async fn trash_days(store: &dyn ItemSets) -> StoreResult<Option<u16>> {
 pub async fn put_trash_days(store: &dyn ItemSets, days: u16) -> StoreResult<()> {
     let change = Items::from([(DAYS.to_owned(), days.to_be_bytes().to_vec())]);
     ItemSet::Trash.write(store, change).await
+}
+
+/// Call it before a domain gets days of its own: nobody purges a trash that was never on.
+pub async fn note_domain_trash(store: &dyn ItemSets) -> StoreResult<()> {
+    ItemSet::Trash
+        .write(store, Items::from([(DOMAINS.to_owned(), vec![1])]))
+        .await
 }

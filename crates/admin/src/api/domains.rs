@@ -13,6 +13,7 @@ use super::mta_sts::MtaStsInfo;
 use super::quota::{QuotaInfo, UsageInfo};
 use super::retention::{Mode, RetentionInfo};
 use super::sending_limits::SendingLimitsInfo;
+use super::trash::TrashSize;
 use super::{Endpoint, List, ListRange, schemas};
 
 pub const LIST: Endpoint<(), Query<ListRange>, List<DomainInfo>> =
@@ -120,6 +121,9 @@ pub struct DomainInfo {
     pub sending_limits: Option<SendingLimitsInfo>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caps: Option<CapsInfo>,
+    /// For how many days the trash keeps its mail. Omitted: as long as that of the server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash_days: Option<u16>,
     /// What its users may do on the users' page. Omitted: `on`.
     #[serde(default, skip_serializing_if = "is_on")]
     #[schema(schema_with = schemas::self_service)]
@@ -158,6 +162,9 @@ pub struct DomainUsageInfo {
     pub aliases: u64,
     /// The messages in all its mailboxes.
     pub used: UsageInfo,
+    /// The messages in the trash; omitted if no trash was ever on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash: Option<TrashSize>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

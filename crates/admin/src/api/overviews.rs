@@ -15,6 +15,7 @@ use super::accounts::AccountInfo;
 use super::addresses::{SourceInfo, SourcesInfo};
 use super::copies::CopyInfo;
 use super::quota::UsageInfo;
+use super::trash::TrashSize;
 use super::{Endpoint, Maybe};
 
 pub const OF_ACCOUNT: Endpoint<Address, (), Json<AccountOverview>> =
@@ -43,6 +44,9 @@ pub struct CountProgress {
 pub struct AccountRow {
     #[serde(flatten)]
     pub account: AccountInfo,
+    /// The messages in the trash; omitted if no trash was ever on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash: Option<TrashSize>,
     /// The start of the day (UTC) of its last login, in seconds since 1970; omitted if none is
     /// recorded.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -71,6 +75,9 @@ pub struct AccountOverview {
     /// Who gets a copy of its new mail.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyInfo>,
+    /// For how many days the trash keeps the mail that its owner removes.
+    #[serde(default)]
+    pub trash_days: u16,
 }
 
 impl AccountOverview {
@@ -107,6 +114,9 @@ pub struct DomainFiguresInfo {
     pub aliases: u64,
     /// The messages in all its mailboxes.
     pub used: UsageInfo,
+    /// The messages in the trash; omitted if no trash was ever on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trash: Option<TrashSize>,
     /// Accounts that are disabled.
     pub disabled: u64,
     /// Accounts whose mailbox is full.

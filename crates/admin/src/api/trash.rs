@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::Query;
-use cassmail_mail::Address;
+use cassmail_mail::{Address, Domain};
 use cassmail_store::Usage;
 use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::{Endpoint, List};
+use super::{Endpoint, List, domains};
 
 pub const SHOW: Endpoint<(), (), Json<TrashSetting>> =
     Endpoint::get("/v1/trash", Scope::ServiceRead)
@@ -21,6 +21,20 @@ pub const SET: Endpoint<(), Json<NewTrashSetting>, ()> =
         .summary("Sets for how long messages are kept that are removed from now on.")
         .audited("set the days of the trash")
         .changes(&SHOW);
+
+pub const SHOW_OF_DOMAIN: Endpoint<Domain, (), Json<DomainTrash>> =
+    Endpoint::get("/v1/domains/{name}/trash", Scope::DomainsRead)
+        .summary("Shows for how long the removed messages of a domain are kept.")
+        .domain_in_path();
+
+/// Not for the administrators of the domain: the trash counts for no quota.
+pub const SET_OF_DOMAIN: Endpoint<Domain, Json<NewDomainTrash>, ()> =
+    Endpoint::put("/v1/domains/{name}/trash", Scope::DomainsWrite)
+        .summary(
+            "Sets for how long the messages of a domain are kept that are removed from now on.",
+        )
+        .audited("set the days of the trash of {0}")
+        .changes(&domains::SHOW);
 
 pub const LIST: Endpoint<Address, Query<TrashPage>, List<TrashedMessage>> =
     Endpoint::get("/v1/mailboxes/{address}/trash", Scope::MailRead)
@@ -33,6 +47,11 @@ pub const RESTORE: Endpoint<Address, Json<TrashRestoreRequest>, Json<TrashRestor
     Endpoint::post("/v1/mailboxes/{address}/trash/restore", Scope::MailWrite)
         .summary("Restores messages of the trash as new mail, unless the mailbox has them.")
         .audited("restored messages of the trash of {0}")
+        .domain_in_path();
+
+pub const PREVIEW: Endpoint<Address, Query<RestoreQuery>, Json<TrashRestored>> =
+    Endpoint::get("/v1/mailboxes/{address}/trash/restore", Scope::MailRead)
+        .summary("Shows what a restore would do.")
         .domain_in_path();
 
 pub const EMPTY: Endpoint<Address, Json<TrashFilter>, Json<TrashSize>> =
@@ -66,6 +85,32 @@ pub struct TrashSetting {
 pub struct NewTrashSetting {
     /// Up to 365; 0 turns the trash off.
     pub days: u16,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct DomainTrash {
+    /// Its own days, or those of the server; 0 if it has no trash.
+    pub days: u16,
+    /// Whether a trash was ever on here. If not, all are empty.
+    pub was_on: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewDomainTrash {
+    /// Up to 365; 0 turns its trash off. Omitted or null: the days of the server.
+    pub days: Option<u16>,
+}
+
+/// Which messages would be restored; by default all.
+#[derive(Default, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct RestoreQuery {
+    /// The IDs of the messages, separated by commas.
+    pub ids: Option<String>,
+    /// Only messages that were removed at this time or later, in seconds since 1970.
+    pub since: Option<u64>,
 }
 
 /// Which page of a trash.
@@ -124,6 +169,9 @@ pub struct TrashRestored {
     pub gone: Vec<String>,
     /// The IDs of messages that cannot be read.
     pub damaged: Vec<String>,
+    /// Whether the mailbox is full with the copies, so that it takes no new mail.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fills_mailbox: bool,
 }
 
 /// Which messages of a trash.
@@ -135,6 +183,9 @@ pub struct TrashFilter {
     pub before: Option<u64>,
     /// Only the message with this ID.
     pub id: Option<String>,
+    /// Only the mailboxes of this domain. Not for the trash of one mailbox.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub domain: Option<String>,
 }
 
 /// The size of a trash. A message in several mailboxes counts once for each mailbox.

@@ -23,7 +23,8 @@ pub(super) fn routes() -> Router<PageState> {
 }
 
 async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
-    let mut file = CsvFile::new("address,state,messages,bytes,max_messages,max_bytes,last_login");
+    let mut file =
+        CsvFile::new("address,state,messages,bytes,max_messages,max_bytes,last_login,trash_bytes");
     let mut query = Query(AccountQuery {
         limit: Some(BATCH_SIZE),
         ..matching(&list)?
@@ -43,6 +44,7 @@ async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> 
                     number(limits.and_then(|limits| limits.messages)),
                     number(limits.and_then(|limits| limits.octets)),
                     row.last_login.map(|at| time(at, "%F")).unwrap_or_default(),
+                    number(row.trash.map(|trash| trash.octets)),
                 ],
             );
         }
@@ -55,7 +57,7 @@ async fn accounts(user: PageUser, list: ListQuery) -> Result<Response, Failure> 
 }
 
 async fn domains(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
-    let mut file = CsvFile::new("domain,accounts,aliases,messages,bytes,counted_at");
+    let mut file = CsvFile::new("domain,accounts,aliases,messages,bytes,counted_at,trash_bytes");
     let mut query = Query(DomainQuery {
         q: list.given("q"),
         after: None,
@@ -69,11 +71,23 @@ async fn domains(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
             .into_iter()
             .filter(|row| row.domain.alias_of.is_none());
         for DomainRow { domain, figures } in hosted_domains {
-            let (accounts, aliases, used, counted_at) = if let Some(cache) = figures {
-                (cache.accounts, cache.aliases, cache.used, cache.counted_at)
+            let (accounts, aliases, used, trash, counted_at) = if let Some(cache) = figures {
+                (
+                    cache.accounts,
+                    cache.aliases,
+                    cache.used,
+                    cache.trash,
+                    cache.counted_at,
+                )
             } else {
                 let Json(usage) = user.get(&domains::SHOW_USAGE, [&domain.name], &()).await?;
-                (usage.accounts, usage.aliases, usage.used, user.now())
+                (
+                    usage.accounts,
+                    usage.aliases,
+                    usage.used,
+                    usage.trash,
+                    user.now(),
+                )
             };
             file.add_row(
                 &domain.name,
@@ -83,6 +97,7 @@ async fn domains(user: PageUser, list: ListQuery) -> Result<Response, Failure> {
                     used.messages.to_string(),
                     used.octets.to_string(),
                     time(counted_at, "%FT%TZ"),
+                    number(trash.map(|trash| trash.octets)),
                 ],
             );
         }

@@ -3,16 +3,23 @@
 use axum::extract::{Path, Query};
 use axum::routing::get;
 use axum::{Json, Router};
-use maud::html;
+use cassmail_mail::UnixTime;
+use maud::{Markup, html};
 
 use super::PageState;
-use super::frame::{Outcome, PageUser, Submission, go_to};
+use super::frame::{Outcome, PageUser, Shown, Submission, go_to};
 use super::mailboxes::{at, page_of, subject_and_author};
 use super::parts::{
-    Column, ListQuery, PAGE_SIZE, Selection, Table, button_link, caution, count, empty, size,
+    Column, ListQuery, PAGE_SIZE, Rows, Selection, Table, button_link, caution, count, domain_of,
+    empty, quiet, size,
 };
 use crate::api::List;
-use crate::api::trash::{self, TrashPage, TrashRestoreRequest};
+use crate::api::trash::{self, RestoreQuery, TrashPage, TrashRestoreRequest, TrashSize};
+use crate::problem::Problem;
+use crate::server::days::read_from;
+
+const FULL_MAILBOX: &str = "With them the mailbox is full: it takes no new mail until they are \
+                            fetched and removed, or its quota is raised.";
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new()
@@ -45,7 +52,7 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
 
     let columns = [
         Column::text("Subject"),
-        Column::text("From"),
+        Column::text("From").roomy(),
         Column::short("Removed"),
         Column::short("Kept until").wide(),
         Column::number("Size").wide(),
@@ -66,58 +73,117 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
         );
     }
 
-    let state = describe_setting(&user).await;
+    let state = describe(&user, &address).await?;
     let restore_all = may_restore.then(|| format!("{path}?all=yes"));
     page_of(&address, "Trash")
         .aside(button_link(restore_all, "Restore all"))
         .state(state)
         .show(html! {
+            @if may_restore { (date_form(&path)) }
             (selection.around(&table.or(empty("The trash is empty.", ""))))
             (list.paging_of(&messages, |message| &message.position))
         })
 }
 
-/// Says how long the trash keeps mail, or only what a trash is if the setting cannot be read.
-async fn describe_setting(user: &PageUser) -> String {
-    let Ok(setting) = user.get(&trash::SHOW, [], &()).await else {
-        return "If the server has a trash, it keeps mail that its owner removes.".to_owned();
-    };
+/// Says how large the trash is, and how long it keeps mail if the user may read that.
+async fn describe(user: &PageUser, address: &str) -> Shown {
+    let Json(total) = user.get(&trash::SIZE, [address], &Query::default()).await?;
+    let setting = user
+        .get(&trash::SHOW_OF_DOMAIN, [domain_of(address)], &())
+        .await;
+    Ok(html! {
+        @if total.messages > 0 { (count(total.messages, "message")) ", " (size(total.octets)) ". " }
+        @match setting.map(|setting| setting.days) {
+            Ok(0) => "The trash is off.",
+            Ok(days) => (kept_for(days)),
+            Err(_) => {}
+        }
+    })
+}
 
-    match setting.days {
-        0 => "The trash is off. To turn it on: cassmail trash set --days 14".to_owned(),
-        days => format!(
-            "Mail that its owner removes is kept for {}.",
-            count(u64::from(days), "day")
-        ),
+fn kept_for(days: u16) -> String {
+    format!(
+        "Mail that its owner removes is kept for {}.",
+        count(u64::from(days), "day")
+    )
+}
+
+/// Adds the days and the size of the trash to the settings of an account or a domain.
+pub(super) fn add_row(rows: &mut Rows, days: u16, total: Option<TrashSize>) {
+    let state = html! {
+        @if days == 0 { (quiet("Off")) } @else { (kept_for(days)) }
+        (size_hint(total))
+    };
+    rows.add("Trash", state, "");
+}
+
+/// A line for below the usage; empty if the trash is.
+pub(super) fn size_hint(total: Option<TrashSize>) -> Markup {
+    html! {
+        @if let Some(total) = total.filter(|total| total.messages > 0) {
+            span.hint { (size(total.octets)) " in the trash" }
+        }
     }
+}
+
+/// Leads to the question before a restore by date.
+fn date_form(path: &str) -> Markup {
+    html! {
+        form.filters method="get" action=(path) {
+            label for="from" { "Removed since (UTC)" }
+            input #from type="date" name="from" required;
+            button { "Restore by date" }
+        }
+    }
+}
+
+/// The beginning of a day, in seconds since 1970; without a day, 0.
+fn read_since(day: Option<&str>) -> Result<u64, Problem> {
+    Ok(read_from(day)?.map_or(0, UnixTime::as_secs))
 }
 
 async fn restore_form(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
     user.needs(&trash::RESTORE)?;
 
     let ids = list.fields.all("id");
+    let day = list.fields.optional("from");
     let back = at(&address) + "/trash";
-    let title = match ids.len() {
-        0 if list.given("all").is_some() => "Restore the whole trash".to_owned(),
-        0 => {
+    let title = match (ids.len(), day) {
+        (0, Some(day)) => format!("Restore all that was removed since {day}"),
+        (0, None) if list.given("all").is_some() => "Restore the whole trash".to_owned(),
+        (0, None) => {
             let text = "No message is selected. Tick the boxes in the list first.";
             let back = button_link(Some(back), "Back to the list");
             return page_of(&address, "Restore").show(empty(text, back));
         }
-        number => format!("Restore {}", count(number, "message")),
+        (number, _) => format!("Restore {}", count(number, "message")),
+    };
+
+    let query = Query(RestoreQuery {
+        ids: Some(ids.join(",")),
+        since: Some(read_since(day)?),
+    });
+    let Json(preview) = user.get(&trash::PREVIEW, [&address], &query).await?;
+    let effects = html! {
+        "Mail programs will download " (count(preview.restored, "message")) ", "
+        (size(preview.octets)) ", as new mail."
+        @if preview.present > 0 { " In the mailbox already: " (preview.present) "." }
+        @if preview.fills_mailbox { " " (FULL_MAILBOX) }
     };
 
     let form = user
         .own_form()
         .hidden("ids", &ids.join(" "))
-        .text(caution("Mail programs will download them as new mail."));
+        .hidden("from", day.unwrap_or_default())
+        .text(caution(effects));
     page_of(&address, &title).show(form.submit(&title, &back))
 }
 
 async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
     let ids = sent.form.words("ids");
+    let since = read_since(sent.form.optional("from"))?;
     let request = Json(TrashRestoreRequest {
-        since: ids.is_empty().then_some(0),
+        since: ids.is_empty().then_some(since),
         ids,
         dry_run: false,
     });
@@ -133,5 +199,6 @@ async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
             sentences.push(format!("{label}: {number}."));
         }
     }
+    sentences.extend(report.fills_mailbox.then(|| FULL_MAILBOX.to_owned()));
     go_to(at(&address), sentences.join(" "))
 }

@@ -9,7 +9,7 @@ use crate::api::optional;
 use crate::problem::Problem;
 
 /// The beginning of the day in the field `from`.
-pub(super) fn read_from(text: Option<&str>) -> ApiResult<Option<UnixTime>> {
+pub(crate) fn read_from(text: Option<&str>) -> ApiResult<Option<UnixTime>> {
     let first: Option<Date> = optional("from", text)?;
     let out_of_range = || Problem::invalid("from", "expected a day from 1970 to 9998");
     first

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
 use cassmail_service::administration::aliases::DeadEnd;
+use cassmail_service::administration::domains::DomainUsage;
 use cassmail_store::directory::{DomainEntry, Scope, SelfService};
 
 use super::addresses::dead_ends;
@@ -55,6 +56,7 @@ impl DomainInfo {
             is_disabled: entry.is_disabled,
             caps: (!entry.caps.are_none()).then(|| CapsInfo::from(entry.caps)),
             sending_limits: SendingLimitsInfo::of(entry.sending_limits),
+            trash_days: entry.trash_days,
             self_service: entry.self_service,
             mta_sts: entry
                 .mta_sts
@@ -174,10 +176,15 @@ async fn set_state(api: Api, call: Call<Domain, Json<NewState>>) -> ApiResult<()
 }
 
 async fn show_usage(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<DomainUsageInfo>> {
-    let (counts, used) = api.administration.usage_of(&call.at).await?;
+    let DomainUsage {
+        counts,
+        used,
+        trash,
+    } = api.administration.usage_of(&call.at).await?;
     Ok(Json(DomainUsageInfo {
         accounts: counts.accounts,
         aliases: counts.aliases,
         used: used.into(),
+        trash: trash.map(Into::into),
     }))
 }

@@ -11,7 +11,7 @@ mod audit_sentence;
 mod caps;
 mod cluster;
 mod copies;
-mod days;
+pub(crate) mod days;
 mod description;
 mod dns;
 mod domains;

@@ -33,6 +33,7 @@ impl AccountRow {
                 used: used.map(Into::into),
                 ..AccountInfo::of(&status.summary, mode)
             },
+            trash: status.trash.map(Into::into),
             last_login: status.last_login.map(LoginDay::start),
             may_send: status.hold.is_none(),
             held_since: status.hold.as_ref().map(|hold| hold.since.as_secs()),
@@ -47,6 +48,7 @@ impl From<DomainFigures> for DomainFiguresInfo {
             accounts: figures.accounts,
             aliases: figures.aliases,
             used: figures.used.into(),
+            trash: figures.trash.map(Into::into),
             disabled: figures.disabled,
             full: figures.full,
             awaiting_import: figures.awaiting_import,
@@ -69,6 +71,7 @@ async fn of_account(api: Api, call: Call<Address, ()>) -> ApiResult<Json<Account
     Ok(Json(AccountOverview {
         sources: sources_of(&api, &call.by.rights, address.clone()).await,
         copies: deputies.into_iter().map(Into::into).collect(),
+        trash_days: api.administration.trash_days_of(address.domain()).await?,
         row: AccountRow::of(status, api.retention_mode()),
         aliases: aliases.collect(),
         has_all_aliases: found.is_complete,

@@ -5,17 +5,19 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
-use cassmail_mail::{Address, UnixTime};
-use cassmail_service::{MAX_TRASH_DAYS, TrashRestore};
+use cassmail_mail::{Address, Domain, UnixTime};
+use cassmail_service::administration::mail::TrashOwner;
+use cassmail_service::{MAX_TRASH_DAYS, TrashRestore, TrashRestoreReport};
 use cassmail_store::trash::{Purge, TrashEntry, TrashKey};
 
 use super::mailboxes::page_size;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::trash::{
-    EMPTY, EMPTY_ALL, LIST, NewTrashSetting, RESTORE, SET, SHOW, SIZE, SIZE_OF_ALL, TrashFilter,
+    DomainTrash, EMPTY, EMPTY_ALL, LIST, NewDomainTrash, NewTrashSetting, PREVIEW, RESTORE,
+    RestoreQuery, SET, SET_OF_DOMAIN, SHOW, SHOW_OF_DOMAIN, SIZE, SIZE_OF_ALL, TrashFilter,
     TrashPage, TrashRestoreRequest, TrashRestored, TrashSetting, TrashSize, TrashedMessage,
 };
-use crate::api::{List, field};
+use crate::api::{List, field, optional};
 use crate::problem::Problem;
 use crate::status::survey;
 
@@ -23,7 +25,10 @@ pub(super) fn serve(routes: Routes) -> Routes {
     routes
         .serve(SHOW, show)
         .serve(SET, set)
+        .serve(SHOW_OF_DOMAIN, show_of_domain)
+        .serve(SET_OF_DOMAIN, set_of_domain)
         .serve(LIST, list)
+        .serve(PREVIEW, preview)
         .serve(RESTORE, restore)
         .serve(EMPTY, empty)
         .serve(EMPTY_ALL, empty_all)
@@ -37,13 +42,28 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<TrashSetting>> {
 }
 
 async fn set(api: Api, call: Call<(), Json<NewTrashSetting>>) -> ApiResult<()> {
-    let days = call.input.days;
+    let days = checked_days(call.input.days)?;
+    Ok(api.administration.set_trash_days(days).await?)
+}
+
+async fn show_of_domain(api: Api, call: Call<Domain, ()>) -> ApiResult<Json<DomainTrash>> {
+    let domain = api.administration.domain(&call.at).await?;
+    let was_on = api.administration.trash_days().await?.is_some();
+    let days = api.administration.trash_days_of(&domain.name).await?;
+    Ok(Json(DomainTrash { days, was_on }))
+}
+
+async fn set_of_domain(api: Api, call: Call<Domain, Json<NewDomainTrash>>) -> ApiResult<()> {
+    let days = call.input.days.map(checked_days).transpose()?;
+    Ok(api.administration.set_trash_days_of(&call.at, days).await?)
+}
+
+fn checked_days(days: u16) -> ApiResult<u16> {
     if days > MAX_TRASH_DAYS {
         let text = format!("expected 0 to {MAX_TRASH_DAYS}, got {days}");
         return Err(Problem::invalid("days", text));
     }
-
-    Ok(api.administration.set_trash_days(days).await?)
+    Ok(days)
 }
 
 async fn list(api: Api, call: Call<Address, Query<TrashPage>>) -> ApiResult<List<TrashedMessage>> {
@@ -94,12 +114,7 @@ async fn restore(
     }
 
     // A dry run comes first, to learn how much disk space the copies need.
-    let ids = request.ids.iter().map(|text| field("ids", text));
-    let mut options = TrashRestore {
-        ids: ids.collect::<ApiResult<_>>()?,
-        since: UnixTime::from_secs(request.since.unwrap_or_default()),
-        is_dry_run: true,
-    };
+    let mut options = dry_run(request.ids.iter().map(String::as_str), request.since)?;
     let mut report = api.importer.restore_trash(&call.at, &options).await?;
 
     if !request.dry_run {
@@ -108,13 +123,40 @@ async fn restore(
         report = api.importer.restore_trash(&call.at, &options).await?;
     }
 
-    Ok(Json(TrashRestored {
-        restored: report.restored,
-        octets: report.octets,
-        present: report.present,
-        gone: report.gone.iter().map(ToString::to_string).collect(),
-        damaged: report.damaged.iter().map(ToString::to_string).collect(),
-    }))
+    Ok(Json(report.into()))
+}
+
+async fn preview(
+    api: Api,
+    call: Call<Address, Query<RestoreQuery>>,
+) -> ApiResult<Json<TrashRestored>> {
+    let ids = call.input.ids.as_deref().unwrap_or_default();
+    let options = dry_run(ids.split_terminator(','), call.input.since)?;
+    let report = api.importer.restore_trash(&call.at, &options).await?;
+    Ok(Json(report.into()))
+}
+
+fn dry_run<'a>(ids: impl Iterator<Item = &'a str>, since: Option<u64>) -> ApiResult<TrashRestore> {
+    Ok(TrashRestore {
+        ids: ids
+            .map(|text| field("ids", text))
+            .collect::<ApiResult<_>>()?,
+        since: UnixTime::from_secs(since.unwrap_or_default()),
+        is_dry_run: true,
+    })
+}
+
+impl From<TrashRestoreReport> for TrashRestored {
+    fn from(report: TrashRestoreReport) -> Self {
+        Self {
+            restored: report.restored,
+            octets: report.octets,
+            present: report.present,
+            gone: report.gone.iter().map(ToString::to_string).collect(),
+            damaged: report.damaged.iter().map(ToString::to_string).collect(),
+            fills_mailbox: report.fills_mailbox,
+        }
+    }
 }
 
 /// A restore for one account must not fill the disk for all.
@@ -132,14 +174,17 @@ async fn empty(api: Api, call: Call<Address, Json<TrashFilter>>) -> ApiResult<Js
     let filter = read_filter(&call.input)?;
     let usage = api
         .administration
-        .empty_trash(Some(&call.at), filter)
+        .empty_trash(read_owner(Some(call.at), &call.input)?, filter)
         .await?;
     Ok(Json(usage.into()))
 }
 
 async fn empty_all(api: Api, call: Call<(), Json<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
     let filter = read_filter(&call.input)?;
-    let usage = api.administration.empty_trash(None, filter).await?;
+    let usage = api
+        .administration
+        .empty_trash(read_owner(None, &call.input)?, filter)
+        .await?;
     survey::recount_now(&api);
     Ok(Json(usage.into()))
 }
@@ -148,15 +193,27 @@ async fn size(api: Api, call: Call<Address, Query<TrashFilter>>) -> ApiResult<Js
     let filter = read_filter(&call.input)?;
     let usage = api
         .administration
-        .trash_usage(Some(&call.at), filter)
+        .trash_usage(read_owner(Some(call.at), &call.input)?, filter)
         .await?;
     Ok(Json(usage.into()))
 }
 
 async fn size_of_all(api: Api, call: Call<(), Query<TrashFilter>>) -> ApiResult<Json<TrashSize>> {
     let filter = read_filter(&call.input)?;
-    let usage = api.administration.trash_usage(None, filter).await?;
+    let usage = api
+        .administration
+        .trash_usage(read_owner(None, &call.input)?, filter)
+        .await?;
     Ok(Json(usage.into()))
+}
+
+fn read_owner(account: Option<Address>, filter: &TrashFilter) -> ApiResult<TrashOwner> {
+    match (account, optional("domain", filter.domain.as_deref())?) {
+        (Some(address), None) => Ok(TrashOwner::Account(address)),
+        (None, Some(domain)) => Ok(TrashOwner::Domain(domain)),
+        (None, None) => Ok(TrashOwner::All),
+        (Some(_), Some(_)) => Err(Problem::invalid("domain", "expected none for one mailbox")),
+    }
 }
 
 fn read_filter(filter: &TrashFilter) -> ApiResult<Purge<'static>> {

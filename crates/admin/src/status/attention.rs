@@ -75,7 +75,7 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
         list.items.extend(mail_flow::items(api, &flow));
         list.items.extend(cassandra::replica_items(api));
         list.process();
-        name_trash(api, &mut list.items);
+        name_trash(api, by, &mut list.items);
     }
 
     for (subject, result) in checks {
@@ -89,18 +89,20 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
 }
 
 /// Names the trash where disks fill: with it, fetching mail frees no space.
-fn name_trash(api: &Api, items: &mut [AttentionItem]) {
+fn name_trash(api: &Api, by: &Principal, items: &mut [AttentionItem]) {
     let trash = survey::counts(api).and_then(|counts| counts.trash);
     let Some(trash) = trash.filter(|trash| trash.messages > 0) else {
         return;
     };
     let messages = counted(trash.messages, "message", "messages");
+    let advice = survey::trash_advice(api)
+        .filter(|_| by.rights.scopes.contains(&Scope::AccountsRead))
+        .unwrap_or_else(|| "To see whose they are: cassmail domain list --usage".to_owned());
+
     for item in items {
         if matches!(item.kind, Kind::StorageFull | Kind::FillingDisks) {
             let usual = item.remedy.as_deref().unwrap_or("Free some disk space.");
-            item.remedy = Some(format!(
-                "{usual} The trash keeps {messages}; to delete them: cassmail trash empty --all"
-            ));
+            item.remedy = Some(format!("{usual} The trash keeps {messages}. {advice}"));
         }
     }
 }

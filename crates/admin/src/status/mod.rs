@@ -11,6 +11,7 @@ pub(crate) mod dns_findings;
 mod findings;
 pub(crate) mod jobs;
 mod kept_survey;
+mod largest_trash;
 pub(crate) mod mail_flow;
 pub(crate) mod node_reports;
 pub(crate) mod survey;

@@ -13,6 +13,7 @@ use cassmail_store::directory::{DomainAccess, DomainEntry};
 
 use super::findings::Finding;
 use super::kept_survey::KeptSurvey;
+use super::largest_trash::LargestTrash;
 use super::{counted, node_reports};
 use crate::api::jobs::{JobOutcome, JobRun};
 use crate::api::status::{AttentionKind as Kind, ServerCounts};
@@ -62,6 +63,7 @@ pub(super) struct SurveyState {
 struct Survey {
     counts: ServerCounts,
     findings: BTreeMap<Kind, BTreeMap<Domain, BTreeSet<Finding>>>,
+    largest_trash: LargestTrash,
     cost: usize,
     /// The number of findings of each kind that the store has not kept.
     omitted: BTreeMap<Kind, usize>,
@@ -165,6 +167,12 @@ pub(crate) fn recount_now(api: &Api) {
 pub(crate) fn counts(api: &Api) -> Option<ServerCounts> {
     let state = api.monitoring.status.survey.lock();
     state.last.as_ref().map(|survey| survey.counts)
+}
+
+/// Names the largest trash of the last survey, if this process has made it.
+pub(super) fn trash_advice(api: &Api) -> Option<String> {
+    let state = api.monitoring.status.survey.lock();
+    state.last.as_ref()?.largest_trash.advice()
 }
 
 /// The first `limit` visible findings of a kind, and the number of all visible ones.
@@ -391,6 +399,7 @@ impl<'a> Walk<'a> {
             .zip(found.usage)
             .map(|(sum, more)| sum.plus(more));
         if let Some(trash) = found.trash {
+            self.survey.largest_trash.add(&address, trash);
             self.trash = Some(self.trash.unwrap_or_default().plus(trash));
             self.survey.cost +=
                 usize::try_from(trash.messages).unwrap_or(usize::MAX) / TRASHED_PER_ACCOUNT;

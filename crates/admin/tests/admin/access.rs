@@ -87,6 +87,9 @@ domain  mail:read       GET    /v1/mailboxes/BOB/trash
 domain  mail:read       GET    /v1/mailboxes/BOB/trash/size
 domain  mail:write      POST   /v1/mailboxes/BOB/trash/restore {"since":0}
 domain  mail:write      POST   /v1/mailboxes/BOB/trash/empty {}
+domain  mail:read       GET    /v1/mailboxes/BOB/trash/restore
+domain  domains:read    GET    /v1/domains/HERE/trash
+service domains:write   PUT    /v1/domains/HERE/trash {"days":3}
 service mail:read       GET    /v1/trash/size
 service mail:write      POST   /v1/trash/empty {}
 service service:read    GET    /v1/trash

@@ -8,8 +8,14 @@ pub(crate) enum TrashCommand {
     /// Set for how long messages are kept that are removed from now on
     Set {
         /// Up to 365; 0 turns the trash off
-        #[arg(long, value_name = "N")]
-        days: u16,
+        #[arg(long, value_name = "N", required_unless_present = "default")]
+        days: Option<u16>,
+        /// Only for this domain, in place of the days of the server
+        #[arg(long, value_name = "NAME")]
+        domain: Option<String>,
+        /// Give the domain the days of the server again
+        #[arg(long, requires = "domain", conflicts_with = "days")]
+        default: bool,
     },
     /// List the trash of a mailbox, the newest messages first
     List {
@@ -23,15 +29,16 @@ pub(crate) enum TrashCommand {
         json: bool,
     },
     /// Restore messages as new mail, unless the mailbox has them from an earlier restore
+    #[command(group = ArgGroup::new("which").required(true))]
     Restore {
         /// The address of the account
         address: String,
         /// The IDs of the messages
-        #[arg(value_name = "ID", required_unless_present = "since")]
+        #[arg(value_name = "ID", group = "which")]
         ids: Vec<String>,
         /// All messages that were removed since TIME: a date in UTC (2026-11-27), a time
         /// (2026-11-27T08:00:00Z) or an age (2h, 3d)
-        #[arg(long, value_name = "TIME", conflicts_with = "ids")]
+        #[arg(long, value_name = "TIME", group = "which")]
         since: Option<String>,
         /// Only count the messages
         #[arg(long)]
@@ -43,6 +50,9 @@ pub(crate) enum TrashCommand {
         /// The address of the account
         #[arg(group = "whose")]
         address: Option<String>,
+        /// Empty the trash of the accounts of this domain
+        #[arg(long, value_name = "NAME", group = "whose")]
+        domain: Option<String>,
         /// Empty the trash of all accounts
         #[arg(long, group = "whose")]
         all: bool,

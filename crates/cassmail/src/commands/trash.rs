@@ -4,24 +4,31 @@ use anyhow::anyhow;
 use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
+use cassmail_admin::api::store::{self, FormatInfo};
 use cassmail_admin::api::trash::{
-    self, NewTrashSetting, TrashFilter, TrashPage, TrashRestoreRequest, TrashSize, TrashedMessage,
+    self, NewDomainTrash, NewTrashSetting, TrashFilter, TrashPage, TrashRestoreRequest, TrashSize,
+    TrashedMessage,
 };
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 
-use super::api::call;
+use super::api::{all_domains, call};
 use super::confirm::{can_ask, confirm_removal};
 use super::mailbox::{PAGE_SIZE, PAGE_SIZE_WITH_HEADERS};
 use super::message::seconds;
-use super::output::{day, moment, only_if};
+use super::output::{day, moment, only_if, prefixed};
 use super::sizes::size;
 use crate::cli::TrashCommand;
 
 /// Runs a `trash` command.
 pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
     match command {
-        TrashCommand::Set { days } => set_days(client, days).await,
+        TrashCommand::Set {
+            days,
+            domain: Some(domain),
+            ..
+        } => set_days_of(client, &domain, days).await,
+        TrashCommand::Set { days, .. } => set_days(client, days.unwrap_or_default()).await,
         TrashCommand::List {
             address,
             headers,
@@ -43,28 +50,79 @@ pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
         }
         TrashCommand::Empty {
             address,
+            domain,
             before,
             id,
             yes,
             ..
         } => {
             let before = seconds("before", before.as_deref())?;
-            empty(client, address.as_deref(), TrashFilter { before, id }, yes).await
+            empty(
+                client,
+                address.as_deref(),
+                TrashFilter { before, id, domain },
+                yes,
+            )
+            .await
         }
     }
 }
 
 async fn set_days(client: &Client, days: u16) -> Outcome {
+    let format = store_format(client).await;
     call(client, &trash::SET, [], &Json(NewTrashSetting { days })).await?;
 
-    print::remark(match days {
+    print::remark(described(days));
+    if all_domains(client)
+        .await
+        .is_ok_and(|domains| domains.iter().any(|domain| domain.trash_days.is_some()))
+    {
+        print::remark("some domains keep their own days; see: cassmail domain list");
+    }
+    note_new_format(client, format).await;
+    Ok(())
+}
+
+async fn set_days_of(client: &Client, domain: &str, days: Option<u16>) -> Outcome {
+    let format = store_format(client).await;
+    call(
+        client,
+        &trash::SET_OF_DOMAIN,
+        [domain],
+        &Json(NewDomainTrash { days }),
+    )
+    .await?;
+
+    let setting = call(client, &trash::SHOW_OF_DOMAIN, [domain], &()).await?;
+    print::remark(format!("{domain}: {}", described(setting.days)));
+    note_new_format(client, format).await;
+    Ok(())
+}
+
+async fn store_format(client: &Client) -> Option<FormatInfo> {
+    call(client, &store::SHOW, [], &()).await.ok()?.typed.format
+}
+
+async fn note_new_format(client: &Client, before: Option<FormatInfo>) {
+    if let Some((before, now)) = before.zip(store_format(client).await)
+        && before != now
+    {
+        print::remark(format!(
+            "the store is now opened only by {}; for a return, the data folder keeps a backup of \
+             all present mail for seven days",
+            now.opened_by
+        ));
+    }
+}
+
+fn described(days: u16) -> String {
+    match days {
         0 => "the trash is off; what it has stays until its day".to_owned(),
         _ => format!(
             "mail that is removed from now on is kept for {}",
             print::count(days.into(), "day", "days")
         ),
-    });
-    Ok(())
+    }
 }
 
 async fn list(client: &Client, address: &str, headers: Option<String>, json: bool) -> Outcome {
@@ -82,6 +140,9 @@ async fn list(client: &Client, address: &str, headers: Option<String>, json: boo
 
     loop {
         let page = call(client, &trash::LIST, [address], &query).await?;
+        if page.is_empty() && query.after.is_none() && !json {
+            print::remark("the trash is empty");
+        }
         for message in &page {
             if json {
                 print::data(&message.json);
@@ -129,6 +190,12 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
     if request.dry_run {
         print::remark(format!("the copies need {}", size(report.octets)));
     }
+    if report.fills_mailbox {
+        print::remark(
+            "warning: with them the mailbox is full, and takes no new mail until they are fetched \
+             and removed; to raise its quota: cassmail account quota set",
+        );
+    }
 
     for id in &report.gone {
         print::remark(format!("message {id} is no longer in the trash"));
@@ -153,7 +220,9 @@ async fn empty(client: &Client, address: Option<&str>, filter: TrashFilter, yes:
             Some(address) => call(client, &trash::SIZE, [address], &query).await?,
             None => call(client, &trash::SIZE_OF_ALL, [], &query).await?,
         };
-        let owner = address.unwrap_or("all accounts");
+        let owner = address
+            .or(filter.domain.as_deref())
+            .unwrap_or("all accounts");
         confirm_removal(&format!("{} from the trash of {owner}", amount(*usage)))?;
     }
 
@@ -169,6 +238,22 @@ async fn empty(client: &Client, address: Option<&str>, filter: TrashFilter, yes:
 pub(super) fn amount(trash: TrashSize) -> String {
     let messages = print::count(trash.messages, "message", "messages");
     format!("{messages} ({})", size(trash.octets))
+}
+
+/// The size of a trash after a tab, for a list; empty if the trash is.
+pub(super) fn column(trash: Option<TrashSize>) -> String {
+    prefixed(
+        "\ttrash ",
+        trash.filter(|trash| trash.messages > 0).map(amount),
+    )
+}
+
+/// Whether the server of an account has ever had a trash; false if it is too old to say.
+pub(super) async fn was_on(client: &Client, address: &str) -> bool {
+    let domain = address.rsplit('@').next().unwrap_or_default();
+    call(client, &trash::SHOW_OF_DOMAIN, [domain], &())
+        .await
+        .is_ok_and(|setting| setting.was_on)
 }
 
 /// The words about the trash in the confirmation before an account is removed; `None` stands for

@@ -28,6 +28,7 @@ pub(super) enum NewerSetting {
     SelfService,
     MtaSts,
     Trash,
+    DomainTrash,
     LdapPassword,
 }
 
@@ -52,6 +53,7 @@ impl NewerSetting {
             Self::SelfService => "the self-service setting of a domain",
             Self::MtaSts => "the MTA-STS policy of a domain",
             Self::Trash => "the trash",
+            Self::DomainTrash => "the trash days of a domain",
             Self::LdapPassword => "a password in LDAP",
         }
     }
@@ -76,6 +78,7 @@ impl NewerSetting {
             Self::Caps => Some(Feature::CapsAndSecondFactors),
             Self::SelfService | Self::MtaSts => Some(Feature::PublicPort),
             Self::Trash => Some(Feature::Trash),
+            Self::DomainTrash => Some(Feature::DOMAIN_TRASH),
             Self::LdapPassword => Some(Feature::LdapPasswords),
         }
     }

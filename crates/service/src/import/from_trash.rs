@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use cassmail_mail::{Address, MessageId, UnixTime};
+use cassmail_store::Usage;
 use cassmail_store::trash::trash_pages;
 use futures_util::TryStreamExt as _;
 
 use super::{Importer, RestoreOutcome, RestoreRequest};
 use crate::administration::{AdminResult, AdministrationError};
+use crate::policy::quota::Fullness;
 
 /// Which messages of the trash are restored.
 #[derive(Debug, Clone, Default)]
@@ -33,6 +35,8 @@ pub struct TrashRestoreReport {
     pub gone: Vec<MessageId>,
     /// Messages that cannot be read.
     pub damaged: Vec<MessageId>,
+    /// Whether the mailbox is full with the copies.
+    pub fills_mailbox: bool,
 }
 
 impl Importer {
@@ -43,6 +47,7 @@ impl Importer {
         selection: &TrashRestore,
     ) -> AdminResult<TrashRestoreReport> {
         let (account, ..) = self.administration.account(address).await?;
+        let before = self.administration.quota(address).await?.quota_usage;
         let store = &*self.administration.store;
 
         let mut pages = trash_pages(store, account);
@@ -85,6 +90,15 @@ impl Importer {
                 RestoreOutcome::Repeated | RestoreOutcome::RemovedAgain => {}
             }
         }
+
+        let copies = Usage {
+            messages: report.restored,
+            octets: report.octets,
+        };
+        let fullness = before
+            .limits
+            .fullness(before.used.unwrap_or_default().plus(copies));
+        report.fills_mailbox = report.restored > 0 && fullness == Fullness::Full;
         Ok(report)
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId};
+use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
 use cassmail_store::sets::{
     ImportDigest, ImportedMessages, put_removed_imports, removed_imports_among,
 };
@@ -73,13 +73,26 @@ pub(crate) async fn list_mailbox(
     let returned: Vec<_> = returned.map(|entry| entry.id).collect();
     if !returned.is_empty() {
         // Their owner may be removing them right now. If this fails, the next listing tries again.
-        let _ = match trash {
-            Some(trash) => trash.remove(account, returned, REMOVAL_TIMEOUT).await,
-            None => store.remove(account, returned, REMOVAL_TIMEOUT).await,
-        };
+        let _ = remove_again(store, trash, account, returned).await;
     }
     hide_second_copies(&mut entries);
     Ok(entries)
+}
+
+async fn remove_again(
+    store: &dyn Store,
+    trash: Option<&TrashPolicy>,
+    account: AccountId,
+    ids: Vec<MessageId>,
+) -> StoreResult<Removed> {
+    match trash.zip(store.account(account).await?) {
+        Some((trash, (profile, _))) => {
+            trash
+                .remove(account, profile.address.domain(), ids, REMOVAL_TIMEOUT)
+                .await
+        }
+        None => store.remove(account, ids, REMOVAL_TIMEOUT).await,
+    }
 }
 
 /// Two imports that do not know of each other can store a message at different times, and so with

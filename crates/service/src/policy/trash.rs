@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock, MessageId, Moment, Removed};
+use cassmail_directory::Directory;
+use cassmail_mail::{AccountId, Clock, Domain, MessageId, Moment, Removed};
 use cassmail_store::trash::{TrashTimes, trash_days};
 use cassmail_store::{Store, StoreResult, Timeout};
 use parking_lot::Mutex;
@@ -25,6 +26,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// Removes messages for their owners.
 pub(crate) struct TrashPolicy {
     store: Arc<dyn Store>,
+    directory: Directory,
     clock: Arc<dyn Clock>,
     trusted_clock: Arc<TrustedClock>,
     cache: Mutex<Option<CachedDays>>,
@@ -42,11 +44,13 @@ struct CachedDays {
 impl TrashPolicy {
     pub(crate) fn new(
         store: Arc<dyn Store>,
+        directory: Directory,
         clock: Arc<dyn Clock>,
         trusted_clock: Arc<TrustedClock>,
     ) -> Self {
         Self {
             store,
+            directory,
             clock,
             trusted_clock,
             cache: Mutex::default(),
@@ -57,10 +61,11 @@ impl TrashPolicy {
     pub(crate) async fn remove(
         &self,
         account: AccountId,
+        domain: &Domain,
         ids: Vec<MessageId>,
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        let Some(days @ 1..) = self.days().await? else {
+        let days @ 1.. = self.days_of(domain).await? else {
             return self.store.remove(account, ids, timeout).await;
         };
 
@@ -73,7 +78,23 @@ impl TrashPolicy {
         self.store.trash(account, ids, times, timeout).await
     }
 
-    /// For how many days the trash keeps messages; none if the trash was never on.
+    /// For how many days the trash keeps the messages of a domain.
+    pub(crate) async fn days_of(&self, domain: &Domain) -> StoreResult<u16> {
+        let Some(server_days) = self.days().await? else {
+            return Ok(0);
+        };
+
+        let mut entry = self.directory.cached_domain(domain).await?;
+        // The domain of a session may have been renamed since its login.
+        if let Some(original) = entry.as_ref().and_then(|entry| entry.alias_of.clone()) {
+            entry = self.directory.cached_domain(&original).await?;
+        }
+        Ok(entry
+            .and_then(|entry| entry.trash_days)
+            .unwrap_or(server_days))
+    }
+
+    /// The days for domains without their own; none if no trash was ever on.
     pub(crate) async fn days(&self) -> StoreResult<Option<u16>> {
         let cache = *self.cache.lock();
         match cache {

@@ -89,6 +89,7 @@ impl SharedParts {
         ));
         let trash = Arc::new(TrashPolicy::new(
             store.clone(),
+            directory.clone(),
             clock.clone(),
             retention_worker.trusted_clock().clone(),
         ));

@@ -3,6 +3,7 @@
 use cassmail_service::AdministrationError;
 use cassmail_service::administration::accounts::SendingLimitsChange;
 use cassmail_service::administration::aliases::AliasChange;
+use cassmail_service::administration::domains::DomainUsage;
 use cassmail_store::directory::{AccountState, AliasSenders, Bound};
 
 use crate::node::{TestNode, address};
@@ -58,7 +59,7 @@ async fn a_disabled_domain_gets_no_mail_by_any_way_and_keeps_the_states_of_its_a
         assert_eq!(resolved(&node, named).await, ["Disabled"], "{named}");
     }
     assert!(!can_log_in(&node).await);
-    let (counts, used) = admin.usage_of(bob.domain()).await.unwrap();
+    let DomainUsage { counts, used, .. } = admin.usage_of(bob.domain()).await.unwrap();
     assert_eq!((counts.accounts, counts.aliases, used.messages), (3, 1, 1));
 
     admin

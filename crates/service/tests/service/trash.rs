@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
+use cassmail_service::administration::mail::TrashOwner;
 use cassmail_service::{Importer, MaildropLock, TrashRestore, TrashRestoreReport};
 use cassmail_store::trash::Purge;
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
@@ -45,7 +46,7 @@ async fn restore(node: &TestNode) -> TrashRestoreReport {
 
 async fn trashed(node: &TestNode, account: &str) -> u64 {
     node.administration
-        .trash_usage(Some(&address(account)), Purge::All)
+        .trash_usage(TrashOwner::Account(address(account)), Purge::All)
         .await
         .unwrap()
         .messages
@@ -78,7 +79,7 @@ async fn a_second_restore_or_a_purge_at_any_step_of_a_restore_leaves_at_most_one
             let_others_work().await;
             if script.operations() == step && purges {
                 node.administration
-                    .empty_trash(None, Purge::All)
+                    .empty_trash(TrashOwner::All, Purge::All)
                     .await
                     .unwrap();
             } else if script.operations() == step {

@@ -7,7 +7,7 @@ use cassmail_mail::AccountId;
 use super::{Copier, CopyError, CopyFault};
 use crate::directory::{Administrator, DomainEntry, LoginRecord, Token};
 use crate::sets::{ItemSet, SetOwner, further_senders, put_further_senders};
-use crate::trash::{put_trash_days, trash_days};
+use crate::trash::{note_domain_trash, put_trash_days, trash_days};
 use crate::{Feature, ReadScope, Record, Records as _, item_changes};
 
 impl Copier<'_> {
@@ -18,19 +18,36 @@ impl Copier<'_> {
             .await
             .map_err(CopyError::Source)?
             .unwrap_or_default();
+        let domains = self
+            .source
+            .list_records::<DomainEntry>()
+            .await
+            .map_err(CopyError::Source)?;
 
         let copy = async {
             let in_target = trash_days(&**self.target).await?;
-            if in_target.unwrap_or_default() == days
-                || (in_target.is_some() && self.mirror.is_none())
-            {
-                return Ok(());
-            }
-            if !self.target.all_nodes_know(Feature::Trash).await? {
+            let copies_days = in_target.unwrap_or_default() != days
+                && (in_target.is_none() || self.mirror.is_some());
+            let has_domain_trash = domains.iter().any(|domain| domain.trash_days > Some(0));
+
+            let feature = if has_domain_trash {
+                Feature::DOMAIN_TRASH
+            } else {
+                Feature::Trash
+            };
+            if (copies_days || has_domain_trash) && !self.target.all_nodes_know(feature).await? {
                 self.add_fault(CopyFault::TrashDays);
                 return Ok(());
             }
-            put_trash_days(&**self.target, days).await
+
+            // The days come first: after the note, a repetition would take 0 for the target's own.
+            if copies_days {
+                put_trash_days(&**self.target, days).await?;
+            }
+            if has_domain_trash {
+                note_domain_trash(&**self.target).await?;
+            }
+            Ok(())
         };
         copy.await.map_err(CopyError::Target)
     }

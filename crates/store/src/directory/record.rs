@@ -44,6 +44,8 @@ pub struct DomainEntry {
     /// Whether it may have [`InboundRules`](crate::sets::InboundRules); mail reads them only then.
     /// It is set before the first rule and never cleared, so that no rule is missed.
     pub has_inbound_rules: bool,
+    /// For how many days the trash keeps its mail, if that differs from the server; 0 for none.
+    pub trash_days: Option<u16>,
     /// What its users may change themselves.
     pub self_service: SelfService,
     /// Its MTA-STS setting, if one was ever made. A policy belongs to a name in the DNS, so an
@@ -379,6 +381,8 @@ mod json {
         #[serde(default, skip_serializing_if = "is_default")]
         pub(super) self_service: super::SelfService,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub(super) trash_days: Option<u16>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         pub(super) mta_sts: Option<StsSetting>,
         #[serde(default, skip_serializing_if = "is_default")]
         pub(super) generation: u64,
@@ -460,6 +464,7 @@ impl DomainEntry {
             sending_limits: SendingLimits::default(),
             caps: Caps::default(),
             has_inbound_rules: false,
+            trash_days: None,
             self_service: SelfService::default(),
             mta_sts: None,
             generation: 0,
@@ -498,6 +503,7 @@ impl Record for DomainEntry {
             caps: self.caps,
             has_inbound_rules: self.has_inbound_rules,
             self_service: self.self_service,
+            trash_days: self.trash_days,
             mta_sts: self.mta_sts.as_ref().map(StsSetting::to_json),
             generation: self.generation,
         })
@@ -520,6 +526,7 @@ impl Record for DomainEntry {
             caps: json.caps,
             has_inbound_rules: json.has_inbound_rules,
             self_service: json.self_service,
+            trash_days: json.trash_days,
             mta_sts: json.mta_sts.as_ref().map(StsSetting::of_json).transpose()?,
             generation: json.generation,
         })

@@ -29,6 +29,9 @@ pub enum Feature {
 }
 
 impl Feature {
+    /// Days of the trash for single domains, which came with the same schema.
+    pub const DOMAIN_TRASH: Self = Self::LargeClusters;
+
     /// The schema version that introduced the feature.
     pub fn schema(self) -> usize {
         self as usize

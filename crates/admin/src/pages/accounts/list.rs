@@ -18,6 +18,7 @@ use crate::pages::parts::{
     Column, DomainChoice, ListQuery, PAGE_SIZE, Selection, Table, button_link, count, domain_of,
     empty, main_link, quiet, readable_name, size, usage, word,
 };
+use crate::pages::trash::size_hint;
 use crate::problem::Problem;
 
 /// No further call is begun after this time, or after this many.
@@ -150,7 +151,7 @@ async fn found(
     let mut table = Table::new("Accounts", columns);
     for row in &page.accounts {
         let account = &row.account;
-        let used = usage(account);
+        let used = html! { (usage(account)) (size_hint(row.trash)) };
         let last_login = row
             .last_login
             .map_or_else(|| quiet("none known"), |at| user.last_day(at));

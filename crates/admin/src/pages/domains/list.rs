@@ -12,6 +12,7 @@ use crate::pages::overview::own_attention;
 use crate::pages::parts::{
     Column, ListQuery, PAGE_SIZE, Table, button_link, count, empty, link_if, main_link, quiet, size,
 };
+use crate::pages::trash::size_hint;
 
 pub(super) async fn show(user: PageUser, list: ListQuery) -> Outcome {
     let wanted = Query(DomainQuery {
@@ -89,7 +90,7 @@ fn add_row(table: &mut Table<5>, user: &PageUser, DomainRow { domain, figures }:
         &name,
         &accounts,
         &aliases,
-        &size(figures.used.octets),
+        &html! { (size(figures.used.octets)) (size_hint(figures.trash)) },
         &postmaster,
     ]);
 }

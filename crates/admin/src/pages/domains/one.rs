@@ -14,7 +14,7 @@ use crate::pages::overview::own_attention;
 use crate::pages::parts::{
     Rows, button_link, count, figures, joined, link_if, number, quiet, readable_name, size,
 };
-use crate::pages::rules;
+use crate::pages::{rules, trash};
 
 pub(super) async fn show(user: PageUser, Path(name): Path<String>) -> Outcome {
     let (domain, tag) = read(&user, &name).await?;
@@ -70,7 +70,7 @@ pub(super) async fn show(user: PageUser, Path(name): Path<String>) -> Outcome {
             (records)
             (moving(&user, &domain, counted.as_ref(), &tag).titled("Move from another server"))
             (addresses(&user, &domain, counted.as_ref()).titled("Addresses"))
-            (settings(&user, &domain).await?)
+            (settings(&user, &domain, counted.as_ref()).await?)
             (actions(&user, &domain, &tag).titled("Domain"))
         })
 }
@@ -151,7 +151,11 @@ fn addresses(user: &PageUser, domain: &DomainInfo, counted: Option<&DomainFigure
     rows
 }
 
-async fn settings(user: &PageUser, domain: &DomainInfo) -> Shown {
+async fn settings(
+    user: &PageUser,
+    domain: &DomainInfo,
+    counted: Option<&DomainFiguresInfo>,
+) -> Shown {
     let (name, mut rows) = (domain.name.as_str(), Rows::default());
     let Json(quota) = user.get(&quota::SHOW_OF_DOMAIN, [name], &()).await?;
     let change = user.offer(&quota::SET_OF_DOMAIN, at(name, "quota"));
@@ -169,6 +173,14 @@ async fn settings(user: &PageUser, domain: &DomainInfo) -> Shown {
         user,
         name,
         (domain.retention.as_ref(), domain.retention_mode),
+    );
+    let Json(setting) = user
+        .get(&crate::api::trash::SHOW_OF_DOMAIN, [name], &())
+        .await?;
+    trash::add_row(
+        &mut rows,
+        setting.days,
+        counted.and_then(|counted| counted.trash),
     );
     rules::add_sending_limits(&mut rows, user, name).await?;
     if user.may(&accounts::LIST) {

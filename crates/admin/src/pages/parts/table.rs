@@ -55,6 +55,14 @@ impl Column {
         self
     }
 
+    /// Texts that long ones in another column must not squeeze.
+    pub(in crate::pages) fn roomy(self) -> Self {
+        Self {
+            class: "roomy",
+            ..self
+        }
+    }
+
     /// Left out on a phone.
     pub(in crate::pages) fn wide(mut self) -> Self {
         self.is_wide = true;

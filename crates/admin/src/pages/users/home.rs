@@ -67,6 +67,19 @@ fn deletion(limits: RetentionLimits) -> Option<String> {
 async fn mail(user: &User, account: &AccountInfo) -> Result<Rows, Problem> {
     let mut rows = Rows::default();
     rows.add("In use", usage(account), "");
+
+    let administration = &user.site.services.administration;
+    if let days @ 1.. = administration
+        .trash_days_of(user.session.address.domain())
+        .await?
+    {
+        let text = format!(
+            "The server keeps it for {}; your administrator can restore it",
+            count(u64::from(days), "day")
+        );
+        rows.add("Deleted mail", text, "");
+    }
+
     let Json(reply) = user.call(&vacation::SHOW, &()).await?;
     rows.setting(
         "Vacation reply",

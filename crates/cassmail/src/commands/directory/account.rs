@@ -1,6 +1,9 @@
 //! `account`: creates, changes, lists and removes accounts.
 
+use std::collections::HashMap;
+
 use axum::Json;
+use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::accounts::{
     self, AccountInfo, LoginsChange, NewAccount, NewState, PasswordChange, Renaming,
@@ -9,6 +12,7 @@ use cassmail_admin::api::copies::{self, NewCopy};
 use cassmail_admin::api::ldap::{PasswordSourceChange, SET_SOURCE};
 use cassmail_admin::api::quota::SHOW_OF_ACCOUNT;
 use cassmail_admin::api::senders::{self, SendersChange};
+use cassmail_admin::api::trash::SIZE as TRASH_SIZE;
 use cassmail_admin::api::{app_passwords, mailboxes, sending_limits as limits_api};
 use cassmail_mail::Secret;
 use cassmail_server::exit::{Failure, Outcome};
@@ -24,7 +28,7 @@ use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
 use crate::commands::output::{only_if, prefixed, print_json, print_list};
 use crate::commands::password::{PasswordSource, warn_if_short};
-use crate::commands::trash::trash_clause;
+use crate::commands::trash::{self, trash_clause};
 use crate::commands::{account_export, import, quota, retention};
 
 /// Prints an account after a change. Errors are ignored, since the change has been made.
@@ -388,14 +392,27 @@ async fn list_accounts(
         false => {}
     };
     each(client, &accounts::LIST, domain, |it| &it.address, show).await?;
+
+    let has_trash = match gathered.first() {
+        Some(account) if usage => trash::was_on(client, &account.address).await,
+        _ => false,
+    };
+    let mut trash_sizes = HashMap::new();
     for account in &mut gathered {
+        if has_trash {
+            let size = call(client, &TRASH_SIZE, [&account.address], &Query::default()).await?;
+            account.set_json("trash", &size);
+            trash_sizes.insert(account.address.clone(), size.typed);
+        }
         if usage && account.used.is_none() {
             let counted = call(client, &SHOW_OF_ACCOUNT, [&account.address], &()).await?;
             account.set_json("used", &counted.used);
             account.typed.used = Some(counted.typed.used);
         }
     }
-    print_list(&gathered, json, line);
+    print_list(&gathered, json, |account| {
+        line(account) + &trash::column(trash_sizes.get(&account.address).copied())
+    });
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use crate::cli;
 use crate::commands::api::{all_domains, call, refused};
 use crate::commands::confirm::{can_ask, confirm_effects, confirm_removal};
 use crate::commands::output::{only_if, prefixed, print_json};
-use crate::commands::trash::trash_clause;
+use crate::commands::trash::{self, trash_clause};
 use crate::commands::{dns, inbound, quota, retention};
 
 /// Runs a `domain` command.
@@ -135,7 +135,7 @@ async fn list_domains(
             domain.set_json("usage", &usage);
             if domain.alias_of.is_none() {
                 columns.push(address_counts(usage.accounts, usage.aliases));
-                columns.push(quota::used(&usage.used));
+                columns.push(quota::used(&usage.used) + &trash::column(usage.trash));
             }
         }
         lines.push(columns.join("\t"));
@@ -259,6 +259,7 @@ pub(super) fn setting_notes(domain: &DomainInfo) -> String {
     let self_service = Some(domain.self_service).filter(|level| *level != SelfService::On);
     [
         retention::note(domain.retention.as_ref()),
+        prefixed("\ttrash days ", domain.trash_days),
         quota::note(domain.quota.as_ref()),
         sending_limits::note(domain.sending_limits.as_ref()),
         prefixed("\tself-service ", self_service.map(SelfService::as_str)),

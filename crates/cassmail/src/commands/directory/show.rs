@@ -12,7 +12,7 @@ use super::domain::setting_notes;
 use super::{figures, forward, mta_sts, sending_limits};
 use crate::commands::api::call;
 use crate::commands::output::{day, moment, prefixed, print_json, word};
-use crate::commands::{quota, retention};
+use crate::commands::{quota, retention, trash};
 
 fn line(name: &str, value: impl Display) {
     print::data(format!("{name:<12}{value}"));
@@ -62,6 +62,10 @@ pub(super) async fn account(client: &Client, address: &str, json: bool) -> Outco
     }
     if let Some(used) = &account.used {
         quota::print_bars(used, account.limits.as_ref(), account.fullness.as_deref());
+    }
+    optional_line("trash", row.trash.map(trash::amount).as_deref());
+    if overview.trash_days > 0 {
+        line("trash days", overview.trash_days);
     }
     settings(&[
         forward::described(account).unwrap_or_default(),
@@ -133,6 +137,7 @@ pub(super) async fn domain(client: &Client, name: &str, count: bool, json: bool)
         }
         line("aliases", figures.aliases);
         line("stored", quota::used(&figures.used));
+        optional_line("trash", figures.trash.map(trash::amount).as_deref());
         if is_kept {
             line(
                 "counted",

@@ -17,6 +17,8 @@ use crate::policy::quota::QuotaUsage;
 pub struct AccountStatus {
     /// The account, with its usage also if it has no quota.
     pub summary: AccountSummary,
+    /// The mail in its trash; none if no trash was ever on.
+    pub trash: Option<Usage>,
     /// The day of its last recorded login.
     pub last_login: Option<LoginDay>,
     /// Why it may not send to other servers; none if it may.
@@ -102,6 +104,7 @@ impl Administration {
             created_on: LoginDay::of(profile.created_at),
             quota: profile.quota.over(of_domain),
             last_login: None,
+            trash: None,
             hold: None,
             view,
             summary: AccountSummary {
@@ -124,6 +127,7 @@ impl Administration {
             last_login: status.last_login.is_none(),
         };
         self.read_parts(&mut status, missing).await?;
+        status.trash = self.trash_size(status.id).await?;
         status.hold = held.iter().find(|one| one.account == status.id).cloned();
         Ok(status)
     }

@@ -50,6 +50,8 @@ pub struct DomainFigures {
     pub aliases: u64,
     /// The messages in all its mailboxes.
     pub used: Usage,
+    /// The messages in their trash; none if no trash was ever on.
+    pub trash: Option<Usage>,
     /// Accounts that are disabled.
     pub disabled: u64,
     /// Accounts whose mailbox is full.
@@ -69,6 +71,11 @@ impl DomainFigures {
         let fullness = account.quota_usage.map(|usage| usage.fullness());
         self.accounts += 1;
         self.used = self.used.plus(used.unwrap_or_default());
+        self.trash = self
+            .trash
+            .into_iter()
+            .chain(status.trash)
+            .reduce(Usage::plus);
         self.disabled += u64::from(account.state == AccountState::Disabled);
         self.full += u64::from(fullness == Some(Fullness::Full));
         self.awaiting_import += u64::from(account.awaits_import);
@@ -306,13 +313,12 @@ impl Administration {
         };
         let quota = count.quota;
         let read = |(address, id)| async move {
-            match self.store.look_up(id).await? {
-                Some(account) => self
-                    .status_of(address, id, account, quota, parts)
-                    .await
-                    .map(Some),
-                None => Ok(None),
-            }
+            let Some(account) = self.store.look_up(id).await? else {
+                return Ok(None);
+            };
+            let mut status = self.status_of(address, id, account, quota, parts).await?;
+            status.trash = self.trash_size(id).await?;
+            Ok(Some(status))
         };
         let statuses = count.walk.step(&*self.store, read).await?;
 

@@ -60,6 +60,17 @@ impl AddressCounts {
     }
 }
 
+/// What a domain has stored.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct DomainUsage {
+    /// Its addresses.
+    pub counts: AddressCounts,
+    /// The messages in its mailboxes.
+    pub used: Usage,
+    /// The messages in their trash; none if no trash was ever on.
+    pub trash: Option<Usage>,
+}
+
 impl Administration {
     /// Serves a domain that is not served yet.
     pub async fn add_domain(&self, name: Domain, postmaster: Option<Address>) -> AdminResult<()> {
@@ -278,18 +289,31 @@ impl Administration {
 
     /// Counts the addresses of a domain, and the messages in all its mailboxes. On a cluster, each
     /// mailbox is listed for that.
-    pub async fn usage_of(&self, name: &Domain) -> AdminResult<(AddressCounts, Usage)> {
+    pub async fn usage_of(&self, name: &Domain) -> AdminResult<DomainUsage> {
         let domain = self.served(name).await?;
         if domain.alias_of.is_some() {
-            return Ok(Default::default());
+            return Ok(DomainUsage::default());
         }
         let read = |(_, id)| async move {
             let counted = self.quotas.counted(Receiver::new(id, Quota::default()));
-            Ok(counted.await?.used.unwrap_or_default())
+            Ok((
+                counted.await?.used.unwrap_or_default(),
+                self.trash_size(id).await?,
+            ))
         };
         let walk = AccountWalk::new(&domain.name);
-        let (counts, used) = walk.finish(&*self.store, read).await?;
-        Ok((counts, used.into_iter().fold(Usage::default(), Usage::plus)))
+        let (counts, sizes) = walk.finish(&*self.store, read).await?;
+        Ok(DomainUsage {
+            counts,
+            used: sizes
+                .iter()
+                .map(|(used, _)| *used)
+                .fold(Usage::default(), Usage::plus),
+            trash: sizes
+                .iter()
+                .filter_map(|(_, trash)| *trash)
+                .reduce(Usage::plus),
+        })
     }
 
     /// Sets the catch-all of a domain: mail for unknown addresses goes to `target`; without one it

@@ -260,6 +260,7 @@ impl Administration {
             new.retention = new.retention.over(wanted.retention);
             new.quota = new.quota.over(wanted.quota);
             new.sending_limits = new.sending_limits.over(wanted.sending_limits);
+            new.trash_days = new.trash_days.or(wanted.trash_days);
             new.is_disabled |= wanted.is_disabled;
             if new.self_service == SelfService::default() {
                 new.self_service = wanted.self_service;
@@ -281,6 +282,7 @@ impl Administration {
                 wanted.old_server.is_some() && wanted.old_server != new.old_server,
             ),
             ("retention", wanted.retention != new.retention),
+            ("trash", wanted.trash_days != new.trash_days),
             ("quota", wanted.quota != new.quota),
             ("caps", wanted.caps != new.caps),
             (
@@ -471,7 +473,7 @@ fn differences(old: &DomainEntry, new: &DomainEntry) -> Change<DomainEntry> {
     }
     compare! {
         POSTMASTER: postmaster, CATCH_ALL: catch_all, OLD_SERVER: old_server,
-        IS_DISABLED: is_disabled, SELF_SERVICE: self_service,
+        IS_DISABLED: is_disabled, SELF_SERVICE: self_service, TRASH_DAYS: trash_days,
         QUOTA_MESSAGES: quota.messages, QUOTA_OCTETS: quota.octets,
         RETENTION_DAYS: retention.days, RETENTION_MESSAGES: retention.messages,
         RETENTION_OCTETS: retention.octets,

@@ -19,3 +19,4 @@ pub use queue::{
     QueuePage, QueueRange,
 };
 pub use stuck_mail::StuckEntry;
+pub use trash::TrashOwner;

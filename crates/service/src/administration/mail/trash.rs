@@ -2,15 +2,29 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{AccountId, Address};
-use cassmail_store::trash::{Purge, TrashEntry, TrashKey, put_trash_days, trash_usage};
-use cassmail_store::{StoreFuture, Usage};
+use cassmail_mail::{AccountId, Address, Domain};
+use cassmail_store::directory::DomainEntry;
+use cassmail_store::trash::{
+    Purge, TrashEntry, TrashKey, note_domain_trash, put_trash_days, trash_usage,
+};
+use cassmail_store::{ErrorKind, StoreFuture, Usage};
 use cassmail_telemetry::event;
 
 use super::mailboxes::read_fields;
 use crate::administration::domains::AccountWalk;
 use crate::administration::older_nodes::NewerSetting;
 use crate::administration::{AdminResult, Administration};
+
+/// Whose trash is counted or emptied.
+#[derive(Debug, Clone)]
+pub enum TrashOwner {
+    /// One account.
+    Account(Address),
+    /// The accounts of a domain.
+    Domain(Domain),
+    /// All accounts.
+    All,
+}
 
 impl Administration {
     /// For how many days removed messages are kept; none if the trash was never on.
@@ -31,6 +45,37 @@ impl Administration {
         put_trash_days(&*self.store, days).await?;
         // The read refreshes the cached days of this node.
         self.trash_days().await.map(drop)
+    }
+
+    /// The days that apply to a domain: its own, or those of the server.
+    pub async fn trash_days_of(&self, domain: &Domain) -> AdminResult<u16> {
+        Ok(self.trash.days_of(domain).await?)
+    }
+
+    /// Gives a domain days of its own; with none, it has those of the server again.
+    pub async fn set_trash_days_of(&self, domain: &Domain, days: Option<u16>) -> AdminResult<()> {
+        let entry = self.hosted(domain).await?;
+        if days.is_some() {
+            self.check_all_nodes_know(NewerSetting::DomainTrash).await?;
+        }
+        if days > Some(0) {
+            note_domain_trash(&*self.store).await?;
+            self.trash.read_days().await?;
+        }
+
+        self.change_domain(&entry, DomainEntry::TRASH_DAYS.set(days))
+            .await
+    }
+
+    /// The size of an account's trash, for lists; none if no trash was ever on, or it is damaged.
+    pub(crate) async fn trash_size(&self, account: AccountId) -> AdminResult<Option<Usage>> {
+        if self.trash.days().await?.is_none() {
+            return Ok(None);
+        }
+        match trash_usage(&*self.store, account, Purge::All).await {
+            Err(error) if error.kind() == ErrorKind::Corrupt => Ok(None),
+            usage => Ok(Some(usage?)),
+        }
     }
 
     /// A page of an account's trash, the newest first, each entry with these header fields.
@@ -60,40 +105,33 @@ impl Administration {
     }
 
     /// Number and size of what [`Self::empty_trash`] would delete.
-    pub async fn trash_usage(
-        &self,
-        address: Option<&Address>,
-        purge: Purge<'_>,
-    ) -> AdminResult<Usage> {
-        self.sum_over(address, &|id| {
-            Box::pin(trash_usage(&*self.store, id, purge))
-        })
-        .await
-    }
-
-    /// Deletes messages from the trash of one account, or of all; returns their number and size.
-    pub async fn empty_trash(
-        &self,
-        address: Option<&Address>,
-        purge: Purge<'_>,
-    ) -> AdminResult<Usage> {
-        self.sum_over(address, &|id| self.store.purge(id, purge))
+    pub async fn trash_usage(&self, owner: TrashOwner, purge: Purge<'_>) -> AdminResult<Usage> {
+        self.sum_over(owner, &|id| Box::pin(trash_usage(&*self.store, id, purge)))
             .await
     }
 
-    /// Sums `usage_of` over the account at `address`, or over all accounts if that is `None`.
+    /// Deletes messages from the trash; returns their number and size.
+    pub async fn empty_trash(&self, owner: TrashOwner, purge: Purge<'_>) -> AdminResult<Usage> {
+        self.sum_over(owner, &|id| self.store.purge(id, purge))
+            .await
+    }
+
+    /// Sums `usage_of` over the accounts of an owner.
     async fn sum_over<'a>(
         &self,
-        address: Option<&Address>,
+        owner: TrashOwner,
         usage_of: &(dyn Fn(AccountId) -> StoreFuture<'a, Usage> + Sync),
     ) -> AdminResult<Usage> {
-        if let Some(address) = address {
-            let (account, ..) = self.account(address).await?;
-            return Ok(usage_of(account).await?);
-        }
+        let domains = match owner {
+            TrashOwner::Account(address) => {
+                return Ok(usage_of(self.account(&address).await?.0).await?);
+            }
+            TrashOwner::Domain(name) => vec![self.hosted(&name).await?],
+            TrashOwner::All => self.domains().await?,
+        };
 
         let mut sum = Usage::default();
-        for domain in self.domains().await? {
+        for domain in domains {
             let read = |(_, id)| async move { Ok(usage_of(id).await?) };
             let walk = AccountWalk::new(&domain.name);
             let (_, usages) = walk.finish(&*self.store, read).await?;

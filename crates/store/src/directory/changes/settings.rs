@@ -61,6 +61,7 @@ settings!(DomainEntry {
     ALIAS_OF: Setting<Domain> = "alias_of";
     OLD_SERVER: Setting<Option<String>> = "old_server";
     SELF_SERVICE: Setting<SelfService> = "self_service";
+    TRASH_DAYS: Setting<Option<u16>> = "trash_days";
     MTA_STS: Setting<Option<StsSetting>> = "mta_sts";
     CAP_ACCOUNTS: Setting<Option<u64>> = "caps.accounts";
     CAP_ALIASES: Setting<Option<u64>> = "caps.aliases";
@@ -248,7 +249,8 @@ macro_rules! stored_values {
 }
 
 stored_values! {
-    bool, u64, String, Bound, AccountState, AliasSenders, SelfService, SecondFactor: Self::clone;
+    bool, u16, u64, String: Self::clone;
+    Bound, AccountState, AliasSenders, SelfService, SecondFactor: Self::clone;
     Address, Domain: Self::to_string;
     Deputy, Forwarding, StsSetting, Rights: Self::to_json;
 }

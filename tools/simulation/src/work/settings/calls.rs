@@ -165,6 +165,8 @@ mod tests {
         // A single item, like a relay. A run sets it once, so that each removal has a known
         // promise.
         "PUT trash",
+        // One field of a domain, like its self-service. It would change the promise of removals.
+        "PUT domains/*/trash",
         // They reset what cassmail has found by itself, and finds again while it is true.
         "DELETE limits/accounts/*",
         "DELETE limits/administrators/*",
