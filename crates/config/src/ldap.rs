@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use cassmail_mail::Domain;
 
@@ -10,6 +11,7 @@ use crate::lists::LDAP;
 use crate::loader::Loaded;
 use crate::reader::EntryReader;
 use crate::relations::{fault, problem_in};
+use crate::{GuessLimit, Interval};
 
 /// One `[[login.ldap]]` table. Without domains and servers, as by default, it has no effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +30,10 @@ pub struct Ldap {
     pub address_attribute: String,
     /// The search filter for the entries that may log in.
     pub filter: String,
+    /// Whether strangers have only a few guesses.
+    pub limit_guesses: GuessLimit,
+    /// How long a refused login is not sent again.
+    pub refusal_ttl: Interval,
 }
 
 impl Ldap {
@@ -39,6 +45,8 @@ impl Ldap {
         let base = reader.value("base", None);
         let address_attribute = reader.value("address_attribute", Some("mail".to_owned()));
         let filter = reader.value("filter", Some("(objectClass=person)".to_owned()));
+        let limit_guesses = reader.value("limit_guesses", Some(GuessLimit::Auto));
+        let refusal_ttl = reader.value("refusal_ttl", Some(Interval(Duration::from_mins(1))));
 
         Some(Self {
             domains: domains?,
@@ -48,6 +56,8 @@ impl Ldap {
             base: base?,
             address_attribute: address_attribute?,
             filter: filter?,
+            limit_guesses: limit_guesses?,
+            refusal_ttl: refusal_ttl?,
         })
     }
 }

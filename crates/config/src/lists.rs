@@ -67,6 +67,8 @@ pub(crate) const LDAP: TableList = TableList {
         "base",
         "address_attribute",
         "filter",
+        "limit_guesses",
+        "refusal_ttl",
     ],
     needed: "domains, urls and base",
 };

@@ -133,6 +133,18 @@ choice! {
 }
 
 choice! {
+    /// Whether strangers have only a few guesses of a password in LDAP.
+    GuessLimit, "\"auto\", \"on\" or \"off\"" {
+        /// Only in Active Directory.
+        Auto = "auto",
+        /// In any directory.
+        On = "on",
+        /// Only the limits for all logins apply.
+        Off = "off",
+    }
+}
+
+choice! {
     /// Whether upper and lower case differ in local parts.
     LocalPartCase, "\"insensitive\" or \"sensitive\"" {
         /// Upper and lower case are equal.

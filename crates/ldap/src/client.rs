@@ -2,11 +2,13 @@
 
 use std::fmt;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cassmail_mail::{Address, Secret};
 use cassmail_service::{
-    LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, LdapUser, WRONG_PASSWORD,
+    LdapAnswer, LdapError, LdapFuture, LdapQuery, LdapResult, LdapServer, LdapUser, LdapUserState,
+    WRONG_PASSWORD,
 };
 use futures_util::FutureExt as _;
 use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
@@ -15,7 +17,7 @@ use ldap3::{Ldap, Scope, SearchEntry};
 use crate::connection::{Connection, LdapUrl, Transport};
 use crate::results::{check_success, connection_lost, failed, printable, user_bind_answer};
 use crate::service_login::ServiceLogin;
-use crate::users::{FLAGS, User, UserSearch, users_to_import};
+use crate::users::{FLAGS, User, UserSearch};
 
 /// Maximum time for a whole check, and for an import to connect and bind.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,14 +30,11 @@ const PAGE_SIZE: i32 = 500;
 
 /// The client of one server.
 pub struct LdapClient {
-    /// The server.
-    pub url: LdapUrl,
-    /// The service account that searches; `None` for anonymous searches.
-    pub login: Option<ServiceLogin>,
-    /// Where and how users are searched.
-    pub search: UserSearch,
-    /// Opens the connections.
-    pub transport: Transport,
+    url: LdapUrl,
+    login: Option<ServiceLogin>,
+    search: UserSearch,
+    transport: Transport,
+    is_active_directory: AtomicBool,
 }
 
 impl LdapServer for LdapClient {
@@ -43,14 +42,10 @@ impl LdapServer for LdapClient {
         &self.url.text
     }
 
-    fn check<'a>(
-        &'a self,
-        address: &'a Address,
-        password: Option<&'a Secret>,
-    ) -> LdapFuture<'a, LdapAnswer> {
+    fn check<'a>(&'a self, query: LdapQuery<'a>) -> LdapFuture<'a, LdapAnswer> {
         Box::pin(async move {
             let mut is_password_sent = false;
-            let requests = Box::pin(self.check_user(address, password, &mut is_password_sent));
+            let requests = Box::pin(self.check_user(query, &mut is_password_sent));
             let answer = self.guarded(CHECK_TIMEOUT, requests).await;
 
             match answer {
@@ -62,12 +57,32 @@ impl LdapServer for LdapClient {
         })
     }
 
+    fn is_active_directory(&self) -> bool {
+        self.is_active_directory.load(Ordering::Relaxed)
+    }
+
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
         self.guarded(LIST_TIMEOUT, Box::pin(self.list_users()))
     }
 }
 
 impl LdapClient {
+    /// A client that searches as `login`, or anonymously without one.
+    pub fn new(
+        url: LdapUrl,
+        login: Option<ServiceLogin>,
+        search: UserSearch,
+        transport: Transport,
+    ) -> Self {
+        Self {
+            url,
+            login,
+            search,
+            transport,
+            is_active_directory: AtomicBool::new(false),
+        }
+    }
+
     /// Limits the time of requests, and catches the panics of `ldap3` at malformed answers.
     fn guarded<'a, T: Send + 'a>(
         &'a self,
@@ -95,13 +110,17 @@ impl LdapClient {
     /// `is_password_sent` before the bind, so that the caller knows of it after a timeout, too.
     async fn check_user(
         &self,
-        address: &Address,
-        password: Option<&Secret>,
+        query: LdapQuery<'_>,
         is_password_sent: &mut bool,
     ) -> LdapResult<LdapAnswer> {
         let mut connection = self.log_in().await?;
-        let mut users = self.find(&mut connection.ldap, Some(address)).await?;
-        users.retain(|user| user.has_address(address));
+        let mut users = self.find(&mut connection.ldap, Some(query.address)).await?;
+        users.retain(|user| user.has_address(query.address));
+
+        let is_meant = |user: &User| query.accepts(&user.into());
+        if users.iter().any(is_meant) {
+            users.retain(is_meant);
+        }
 
         let user = match &users[..] {
             [] => return Ok(LdapAnswer::Refused("not found in LDAP")),
@@ -116,12 +135,12 @@ impl LdapClient {
                 return Err(LdapError::Entry(printable(text)));
             }
         };
-        if let Some(reason) = user.refusal {
-            return Ok(LdapAnswer::Refused(reason));
+        if let LdapUserState::Inactive(reason) = user.state {
+            return Ok(LdapAnswer::Inactive(user.into(), reason));
         }
 
-        match password.map(Secret::expose) {
-            None if user.hides_flags => Err(unreadable(FLAGS, user)),
+        match query.password.map(Secret::expose) {
+            None if user.state == LdapUserState::Unknown => Err(unreadable(FLAGS, user)),
             None => Ok(LdapAnswer::Found(user.into())),
             // RFC 4513 5.1.2: this would be an anonymous bind, which may succeed.
             Some("") => Ok(LdapAnswer::Refused(WRONG_PASSWORD)),
@@ -141,9 +160,15 @@ impl LdapClient {
         let mut connection = self.guarded(CHECK_TIMEOUT, Box::pin(self.log_in())).await?;
         let users = self.find(&mut connection.ldap, None).await?;
 
-        match users.iter().find(|user| user.hides_flags) {
-            Some(user) => Err(unreadable(FLAGS, user)),
-            None => Ok(users_to_import(users)),
+        match users.first() {
+            Some(first)
+                if users
+                    .iter()
+                    .all(|user| user.state == LdapUserState::Unknown) =>
+            {
+                Err(unreadable(FLAGS, first))
+            }
+            _ => Ok(users.iter().map(LdapUser::from).collect()),
         }
     }
 
@@ -173,6 +198,8 @@ impl LdapClient {
             if user.addresses.is_empty() {
                 return Err(unreadable(address_attribute, &user));
             }
+            self.is_active_directory
+                .fetch_or(user.is_active_directory, Ordering::Relaxed);
             users.push(user);
         }
 

@@ -12,9 +12,6 @@ use tokio::sync::Mutex;
 
 use crate::results::{check_success, connection_lost, failed, is_counted_by_windows};
 
-/// The pause after the first refusal: the directory may be about to get the new password.
-const FIRST_PAUSE: Duration = Duration::from_mins(2);
-
 /// The service account with which cassmail searches one server.
 pub struct ServiceLogin {
     dn: String,
@@ -93,10 +90,7 @@ impl ServiceLogin {
             if result.is_ok() {
                 known.accepted = Some(password.secret.clone());
             }
-            let retry_at = match &known.refused {
-                Some(refusal) if refusal.password.secret == password.secret => next_try(clock),
-                _ => clock.now().after(FIRST_PAUSE),
-            };
+            let retry_at = next_try(clock);
             known.refused =
                 is_counted_by_windows(&reply).then_some(RefusedPassword { password, retry_at });
         }

@@ -1,9 +1,7 @@
 //! Says how users are searched, and reads their entries.
 
-use std::collections::HashSet;
-
 use cassmail_mail::{Address, UnixTime, hex};
-use cassmail_service::LdapUser;
+use cassmail_service::{LdapUser, LdapUserState};
 use ldap3::{SearchEntry, ldap_escape, parse_filter};
 
 use crate::results::{DISABLED, EXPIRED, printable};
@@ -16,9 +14,6 @@ const DISABLED_FLAG: i64 = 2;
 const EXPIRY: &str = "accountExpires";
 const SECONDS_FROM_1601_TO_1970: i64 = 11_644_473_600;
 const TICKS_PER_SECOND: i64 = 10_000_000;
-
-/// An attribute that each account of Active Directory has, and that all may read.
-const LOGON_NAME: &str = "sAMAccountName";
 
 /// The attributes that identify an entry: in Active Directory, and in OpenLDAP.
 const GUID: &str = "objectGUID";
@@ -52,14 +47,17 @@ impl UserSearch {
         }
 
         // Other programs replace `%s` or `{0}` with the user; here such a filter would find nobody.
-        if !filter.starts_with('(')
-            || filter.contains("=%")
-            || filter.contains("={")
-            || parse_filter(filter).is_err()
-        {
+        if filter.contains("=%") || filter.contains("={") {
             return Err(format!(
                 "filter: expected an LDAP filter without a placeholder for the user, such as \
                  \"(objectClass=person)\", got {filter:?}"
+            ));
+        }
+
+        if !filter.starts_with('(') || parse_filter(filter).is_err() {
+            return Err(format!(
+                "filter: expected an LDAP filter such as \"(objectClass=person)\", with \\5c for \
+                 each backslash in a value, got {filter:?}"
             ));
         }
 
@@ -86,16 +84,9 @@ impl UserSearch {
 
     /// The attributes that [`User::from_entry`] reads.
     pub(crate) fn attributes(&self) -> Vec<String> {
-        [
-            &self.address_attribute,
-            FLAGS,
-            EXPIRY,
-            LOGON_NAME,
-            GUID,
-            UUID,
-        ]
-        .map(str::to_owned)
-        .into()
+        [&self.address_attribute, FLAGS, EXPIRY, GUID, UUID]
+            .map(str::to_owned)
+            .into()
     }
 }
 
@@ -105,18 +96,21 @@ pub(crate) struct User {
     pub(crate) dn: String,
     id: Option<String>,
     pub(crate) addresses: Vec<String>,
-    /// Why the user may not log in. A bind would fail, too, but app passwords need no bind.
-    pub(crate) refusal: Option<&'static str>,
-    /// Whether Active Directory withholds [`FLAGS`], so that the user may be disabled.
-    pub(crate) hides_flags: bool,
+    /// A bind would fail for an inactive user, too, but app passwords need no bind.
+    pub(crate) state: LdapUserState,
+    pub(crate) is_active_directory: bool,
 }
 
 impl User {
     pub(crate) fn from_entry(mut entry: SearchEntry, now: UnixTime) -> Self {
+        let is_active_directory = entry
+            .attrs
+            .keys()
+            .chain(entry.bin_attrs.keys())
+            .any(|name| name.eq_ignore_ascii_case(GUID));
         let id = take_id(&mut entry);
         let flags = take_number(&mut entry, FLAGS);
         let expiry = take_number(&mut entry, EXPIRY);
-        let is_active_directory = take_text(&mut entry, LOGON_NAME).is_some();
 
         // Only the address attribute is left. The server may have returned it under another name.
         let addresses = entry
@@ -127,18 +121,19 @@ impl User {
             .collect();
 
         let now = (now.as_secs().cast_signed() + SECONDS_FROM_1601_TO_1970) * TICKS_PER_SECOND;
-        let refusal = match (flags, expiry) {
-            (Some(flags), _) if flags & DISABLED_FLAG != 0 => Some(DISABLED),
-            (_, Some(end @ 1..)) if end <= now => Some(EXPIRED),
-            _ => None,
+        let state = match (flags, expiry) {
+            (Some(flags), _) if flags & DISABLED_FLAG != 0 => LdapUserState::Inactive(DISABLED),
+            (_, Some(end @ 1..)) if end <= now => LdapUserState::Inactive(EXPIRED),
+            (None, _) if is_active_directory => LdapUserState::Unknown,
+            _ => LdapUserState::Active,
         };
 
         Self {
             dn: entry.dn,
             id,
             addresses,
-            refusal,
-            hides_flags: is_active_directory && flags.is_none(),
+            state,
+            is_active_directory,
         }
     }
 
@@ -163,6 +158,7 @@ impl From<&User> for LdapUser {
             dn: printable(&user.dn),
             id: user.id.clone(),
             addresses: user.addresses.clone(),
+            state: user.state,
         }
     }
 }
@@ -193,23 +189,6 @@ fn take_id(entry: &mut SearchEntry) -> Option<String> {
 
     let id = binary_guid.or(text_guid).or(uuid)?;
     (1..=MAX_ID_LENGTH).contains(&id.len()).then(|| hex(&id))
-}
-
-/// The users as an import sees them. A disabled or expired user keeps only the addresses that an
-/// enabled user has, too, so that the import finds those ambiguous, as a login would.
-pub(crate) fn users_to_import(mut users: Vec<User>) -> Vec<LdapUser> {
-    let enabled_addresses: HashSet<_> = users
-        .iter()
-        .filter(|user| user.refusal.is_none())
-        .flat_map(|user| &user.addresses)
-        .map(|address| address.to_lowercase())
-        .collect();
-
-    for user in &mut users {
-        user.addresses
-            .retain(|address| enabled_addresses.contains(&address.to_lowercase()));
-    }
-    users.iter().map(LdapUser::from).collect()
 }
 
 #[cfg(test)]
@@ -262,7 +241,11 @@ mod tests {
             (EXPIRY, "133444736010000000", None),
             (EXPIRY, "133444736000000000", Some(EXPIRED)),
         ] {
-            assert_eq!(user(name, value).refusal, refusal, "{name} {value}");
+            assert_eq!(
+                user(name, value).state,
+                refusal.map_or(LdapUserState::Active, LdapUserState::Inactive),
+                "{name} {value}"
+            );
         }
     }
 

@@ -68,8 +68,8 @@ pub use inbound::{
 };
 pub use login::last_logins::LastLogins;
 pub use login::ldap::{
-    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, LdapUser,
-    WRONG_PASSWORD,
+    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapQuery, LdapResult, LdapServer, LdapUser,
+    LdapUserState, WRONG_PASSWORD,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{

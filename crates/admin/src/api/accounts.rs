@@ -177,7 +177,7 @@ pub struct StoredPasswordInfo {
     pub password_hash: Option<String>,
 }
 
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = NewAccount)]
 pub struct NewAccount {

@@ -47,16 +47,23 @@ pub struct LdapServerAnswer {
     /// The DN of the user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<String>,
+    /// The ID of that entry, as it follows `{LDAP}` in the `password_hash` of a new account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entry_id: Option<String>,
     /// Why a login would be refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// Why the server has given no answer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
+    /// Why a login with this address would not ask LDAP at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remark: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "switches of a command")]
 pub struct LdapImport {
     /// Whether existing accounts of LDAP users lose their local passwords.
     #[serde(default)]
@@ -64,6 +71,12 @@ pub struct LdapImport {
     /// Changes nothing, and reports what the import would do.
     #[serde(default)]
     pub check: bool,
+    /// Whether the users have moved to another directory: their accounts accept their new entries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub new_directory: bool,
+    /// Whether the mail of new accounts can be fetched only after their mailboxes were imported.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_import: bool,
 }
 
 #[derive(Default, Serialize, Deserialize, ToSchema)]
@@ -79,6 +92,18 @@ pub struct LdapImportReport {
     /// Addresses that get no account on purpose, such as aliases.
     pub skipped: Vec<LdapImportNote>,
     pub failed: Vec<LdapImportNote>,
+    /// With `convert`: accounts that keep their local password, since no user has their address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_in_ldap: Vec<String>,
+    /// New accounts to which other addresses lead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<LdapImportNote>,
+    /// The number of existing accounts that accept only their own entry from now on.
+    #[serde(default)]
+    pub bound: u64,
+    /// The number of accounts that any entry with their address can still open.
+    #[serde(default)]
+    pub unbound: u64,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -57,6 +57,9 @@ pub struct ThrottledInfo {
     /// When the next login is checked again, in seconds since 1970; omitted unless it is blocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until: Option<u64>,
+    /// Until when LDAP is not asked again about a login that it has refused, in seconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ldap_paused_until: Option<u64>,
     /// The hostname of the node that has counted them; omitted for this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,

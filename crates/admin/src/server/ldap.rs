@@ -4,9 +4,9 @@ use axum::Json;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain, Secret};
 use cassmail_service::LdapAnswer;
-use cassmail_service::administration::accounts::LdapImportOutcome as Outcome;
+use cassmail_service::administration::accounts::{LdapImportOptions, LdapImportOutcome as Outcome};
 use cassmail_store::directory::DomainAccess;
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 
 use super::file_imports::{internal, problem_of};
 use super::{Api, ApiResult, Call, Routes};
@@ -15,7 +15,7 @@ use crate::api::ldap::{
     CHECK, IMPORT, LdapImport, LdapImportNote, LdapImportReport, LdapQuestion, LdapServerAnswer,
     PasswordSourceChange, SET_SOURCE,
 };
-use crate::api::{List, field};
+use crate::api::{List, Maybe, field};
 use crate::client::Client;
 use crate::problem::Problem;
 
@@ -46,14 +46,20 @@ async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<L
         .await?;
 
     let mut answers = Vec::new();
-    for (url, result) in results {
+    for (url, result) in results.answers {
         let mut answer = LdapServerAnswer {
             url,
+            remark: results.remark.map(str::to_owned),
             ..LdapServerAnswer::default()
         };
         match result {
-            Ok(LdapAnswer::Found(user)) => answer.found = Some(user.dn),
-            Ok(LdapAnswer::Refused(reason)) => answer.refused = Some(reason.to_owned()),
+            Ok(LdapAnswer::Found(user)) => {
+                answer.found = Some(user.dn);
+                answer.entry_id = user.id;
+            }
+            Ok(LdapAnswer::Refused(reason) | LdapAnswer::Inactive(_, reason)) => {
+                answer.refused = Some(reason.to_owned());
+            }
             Err(error) => answer.failed = Some(error.to_string()),
         }
         answers.push(answer);
@@ -68,29 +74,45 @@ async fn import(
     let calls = api
         .own_calls
         .ok_or_else(|| internal("imports cannot make calls"))?;
+    let options = LdapImportOptions {
+        converts: call.input.convert,
+        is_new_directory: call.input.new_directory,
+    };
     let mut plan = api
         .administration
-        .plan_ldap_import(&call.at, call.input.convert)
+        .plan_ldap_import(&call.at, options)
         .await?;
+    let mut report = LdapImportReport {
+        bound: plan.bindings.len() as u64,
+        unbound: plan.unbound,
+        ..LdapImportReport::default()
+    };
 
     if !call.input.check {
-        for batch in plan.chunks_mut(MAX_CONCURRENT_CHANGES) {
+        for batch in plan.bindings.chunks(MAX_CONCURRENT_CHANGES) {
+            try_join_all(
+                batch
+                    .iter()
+                    .map(|binding| api.administration.bind_to_ldap_entry(binding)),
+            )
+            .await?;
+        }
+        for batch in plan.outcomes.chunks_mut(MAX_CONCURRENT_CHANGES) {
             let changes = batch
                 .iter_mut()
-                .map(|(address, outcome)| apply(&calls.client, address, outcome));
-            join_all(changes)
-                .await
-                .into_iter()
-                .collect::<ApiResult<()>>()?;
+                .map(|(address, outcome)| apply(&calls.client, &call.input, address, outcome));
+            for note in join_all(changes).await {
+                report.notes.extend(note?);
+            }
         }
     }
 
-    let mut report = LdapImportReport::default();
-    for (address, outcome) in plan {
+    for (address, outcome) in plan.outcomes {
         match outcome {
             Outcome::Created(_) => report.created.push(address),
             Outcome::Converted => report.converted.push(address),
             Outcome::Local => report.local.push(address),
+            Outcome::NotInLdap => report.not_in_ldap.push(address),
             Outcome::Unchanged => report.unchanged += 1,
             Outcome::Missing => report.missing.push(address),
             Outcome::Skipped(reason) => report.skipped.push(LdapImportNote { address, reason }),
@@ -102,7 +124,12 @@ async fn import(
 
 /// Makes a planned change through its own API call, so that the audit log names the account before
 /// it changes. A refusal is recorded in `outcome`; only a server error is returned.
-async fn apply(client: &Client, address: &str, outcome: &mut Outcome) -> ApiResult<()> {
+async fn apply(
+    client: &Client,
+    options: &LdapImport,
+    address: &str,
+    outcome: &mut Outcome,
+) -> ApiResult<Option<LdapImportNote>> {
     let result = match outcome {
         Outcome::Created(marker) => {
             let account = NewAccount {
@@ -112,25 +139,38 @@ async fn apply(client: &Client, address: &str, outcome: &mut Outcome) -> ApiResu
                 state: None,
                 quota: None,
                 logins_disabled: false,
-                awaits_import: false,
+                awaits_import: options.awaits_import,
             };
-            client.ask(&ADD, [], Json(account)).await.map(drop)
+            client.ask(&ADD, [], Json(account)).await
         }
         Outcome::Converted => {
             let change = PasswordSourceChange {
                 ldap: true,
                 password: None,
             };
-            client.ask(&SET_SOURCE, [address], Json(change)).await
+            client
+                .ask(&SET_SOURCE, [address], Json(change))
+                .await
+                .map(|()| Maybe(None))
         }
-        _ => Ok(()),
+        _ => return Ok(None),
     };
 
     match result.map_err(problem_of) {
-        Err(refusal) if refusal.status < 500 => *outcome = Outcome::Failed(refusal.detail),
-        result => result?,
+        Ok(Maybe(sources)) => {
+            Ok(sources
+                .and_then(|sources| sources.remark())
+                .map(|reason| LdapImportNote {
+                    address: address.to_owned(),
+                    reason,
+                }))
+        }
+        Err(refusal) if refusal.status < 500 => {
+            *outcome = Outcome::Failed(refusal.detail);
+            Ok(None)
+        }
+        Err(problem) => Err(problem),
     }
-    Ok(())
 }
 
 async fn set_source(api: Api, call: Call<Address, Json<PasswordSourceChange>>) -> ApiResult<()> {

@@ -56,6 +56,7 @@ impl ThrottledInfo {
             most: summary.limit,
             blocked,
             until: blocked.then(|| now.after(summary.blocked_for).as_secs()),
+            ldap_paused_until: summary.ldap_pause.map(|pause| now.after(pause).as_secs()),
             node: None,
         }
     }

@@ -1,10 +1,12 @@
 //! Who may do what with passwords in LDAP.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cassmail_faulty_store::{At, InjectedFault, Verb};
-use cassmail_mail::{Address, Secret};
-use cassmail_service::{LdapAnswer, LdapFuture, LdapOptions, LdapServer, LdapUser};
+use cassmail_service::{
+    LdapAnswer, LdapFuture, LdapOptions, LdapQuery, LdapServer, LdapUser, LdapUserState,
+};
 use cassmail_store::{ErrorKind, Reason};
 use serde_json::json;
 
@@ -22,7 +24,7 @@ impl LdapServer for Users {
         "ldaps://dc1"
     }
 
-    fn check<'a>(&'a self, _: &'a Address, _: Option<&'a Secret>) -> LdapFuture<'a, LdapAnswer> {
+    fn check<'a>(&'a self, _: LdapQuery<'a>) -> LdapFuture<'a, LdapAnswer> {
         Box::pin(async { Ok(LdapAnswer::Found(entry(&self.0[0]))) })
     }
 
@@ -35,6 +37,7 @@ fn entry(address: &str) -> LdapUser {
     LdapUser {
         dn: "cn=bob".to_owned(),
         id: None,
+        state: LdapUserState::Active,
         addresses: vec![address.to_owned()],
     }
 }
@@ -43,6 +46,8 @@ async fn with_users(addresses: Vec<String>) -> TestApi {
     let directory = LdapOptions {
         domains: vec!["here.example".parse().unwrap()],
         servers: vec![Arc::new(Users(addresses))],
+        limits_guesses: None,
+        refusal_ttl: Duration::from_mins(1),
     };
     let api = TestApi::with_store_control(FakeStoreControl {
         ldap: vec![directory],

@@ -205,6 +205,9 @@ pub(crate) enum AccountCommand {
         /// Read the password from standard input instead of asking for it
         #[arg(long)]
         password_stdin: bool,
+        /// Use the password of the LDAP user with this address
+        #[arg(long, conflicts_with = "password_stdin")]
+        ldap: bool,
     },
     /// Show an account with its usage, its last login and its aliases
     Show {

@@ -20,6 +20,13 @@ pub(crate) enum LdapCommand {
         /// Also replace the local passwords of users who have an account
         #[arg(long)]
         convert: bool,
+        /// After a move to another directory: let the accounts accept the new entries of their
+        /// addresses; app passwords stay valid
+        #[arg(long)]
+        new_directory: bool,
+        /// Let the owners of new accounts fetch mail only after their mailboxes were imported
+        #[arg(long)]
+        await_import: bool,
         /// Change nothing, and report what the import would do
         #[arg(long)]
         check: bool,

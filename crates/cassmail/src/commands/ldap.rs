@@ -6,6 +6,7 @@ use cassmail_admin::Client;
 use cassmail_admin::api::ldap::{CHECK, IMPORT, LdapImport, LdapQuestion};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
+use cassmail_store::directory::LDAP_MARKER;
 
 use super::api::call;
 use super::output::{only_if, prefixed};
@@ -28,8 +29,18 @@ pub(crate) async fn run(client: &Client, command: LdapCommand) -> Outcome {
         LdapCommand::Import {
             domain,
             convert,
+            new_directory,
+            await_import: awaits_import,
             check,
-        } => import(client, &domain, Json(LdapImport { convert, check })).await,
+        } => {
+            let options = LdapImport {
+                convert,
+                check,
+                new_directory,
+                awaits_import,
+            };
+            import(client, &domain, Json(options)).await
+        }
     }
 }
 
@@ -45,6 +56,10 @@ async fn check(client: &Client, question: Json<LdapQuestion>) -> Outcome {
         print::data(format!("{}\t{}", answer.url, results.concat()));
     }
 
+    if let Some(remark) = answers.first().and_then(|answer| answer.remark.as_ref()) {
+        print::remark(format!("logins do not ask LDAP: {remark}"));
+    }
+
     if answers.iter().all(|answer| answer.found.is_some()) {
         return Ok(());
     }
@@ -52,6 +67,25 @@ async fn check(client: &Client, question: Json<LdapQuestion>) -> Outcome {
         "not every server has accepted {}",
         question.address
     )))
+}
+
+/// What a new account of the user with this address has in place of a password hash.
+pub(super) async fn marker_of(client: &Client, address: &str) -> Outcome<String> {
+    let question = Json(LdapQuestion {
+        address: address.to_owned(),
+        password: None,
+    });
+    let answers = call(client, &CHECK, [], &question).await?;
+
+    match answers.iter().find(|answer| answer.failed.is_none()) {
+        Some(answer) if answer.found.is_some() => {
+            Ok([LDAP_MARKER, answer.entry_id.as_deref().unwrap_or_default()].concat())
+        }
+        _ => Err(Failure::failed(anyhow!(
+            "no account was created, since LDAP does not accept {address}; to see why: cassmail \
+             ldap check {address}"
+        ))),
+    }
 }
 
 async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Outcome {
@@ -69,6 +103,7 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
     for (label, addresses) in [
         (&*format!("{would}converted"), &report.converted),
         ("keeps its local password", &report.local),
+        ("not in LDAP, keeps its local password", &report.not_in_ldap),
         ("no longer in LDAP", &report.missing),
     ] {
         for address in addresses {
@@ -79,6 +114,22 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         for note in notes {
             print::data(format!("{label}: {}: {}", note.address, note.reason));
         }
+    }
+
+    for note in &report.notes {
+        print::remark(format!("{} {}", note.address, note.reason));
+    }
+    if report.bound > 0 {
+        print::remark(format!(
+            "{} {would}bound to the present entry",
+            print::count(report.bound, "account", "accounts")
+        ));
+    }
+    if report.unbound > 0 {
+        print::remark(format!(
+            "accounts that any entry with their address can open: {}",
+            report.unbound
+        ));
     }
 
     match report.failed.len() {

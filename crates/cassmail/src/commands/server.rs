@@ -52,8 +52,12 @@ pub(crate) async fn ban(client: &Client, command: BanCommand) -> Outcome {
             print_list(&list, json, |one| {
                 let of = prefixed(" for ", one.of.as_ref());
                 let blocked = only_if(one.blocked, "\tblocked");
+                let pause = prefixed(
+                    "\ta login that LDAP refused is paused until ",
+                    one.ldap_paused_until.map(moment),
+                );
                 format!(
-                    "{}\t{}{of}\t{}\t{} of {}{blocked}",
+                    "{}\t{}{of}\t{}\t{} of {}{blocked}{pause}",
                     one.kind, one.name, one.at, one.used, one.most
                 )
             });

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::Clock as _;
-use cassmail_service::{LdapAnswer, LdapError, LdapUser, WRONG_PASSWORD};
+use cassmail_service::{LdapAnswer, LdapError, LdapUser, LdapUserState, WRONG_PASSWORD};
 
 use crate::messages::{BIND, BOB, SEARCH_DONE, accepted_login, entry, entry_with, listing, result};
 use crate::server::{Ending, PASSWORD, SERVICE_PASSWORD, ScriptedServer};
@@ -15,6 +15,7 @@ async fn only_result_49_refuses_a_user_and_the_code_of_windows_gives_the_reason(
     let bob = LdapUser {
         dn: "cn=bob".to_owned(),
         id: None,
+        state: LdapUserState::Active,
         addresses: vec![BOB.to_owned()],
     };
 
@@ -120,7 +121,7 @@ async fn the_address_of_a_disabled_user_opens_nothing_for_a_successor() {
 async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
     let server = ScriptedServer::in_clear().await;
     let mut answers = accepted_login();
-    let entry_without_flags = entry_with(2, "cn=bob", &[("sAMAccountName", "bob")]);
+    let entry_without_flags = entry_with(2, "cn=bob", &[("objectGUID", "bob")]);
     answers[1] = [entry_without_flags, result(2, SEARCH_DONE, 0, "")].concat();
 
     let errors = [
@@ -137,6 +138,10 @@ async fn hidden_flags_of_active_directory_do_not_count_as_enabled() {
         );
     }
     assert!(server.check(PASSWORD, &answers).await.0.is_ok());
+
+    // Among users, such an entry is a group.
+    answers[1].splice(..0, entry(2, "cn=user"));
+    assert_eq!(server.users(&answers).await.unwrap().len(), 2);
 }
 
 #[tokio::test]
@@ -159,7 +164,7 @@ async fn a_wrong_password_of_the_service_is_sent_too_rarely_for_a_lockout() {
         server.clock.advance(Duration::from_mins(1));
     }
 
-    assert_eq!(sent_at, [40, 42, 120, 180]);
+    assert_eq!(sent_at, [40, 120, 180]);
     server.find(&accepted_login()).await.unwrap();
 }
 

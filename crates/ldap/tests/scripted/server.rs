@@ -8,7 +8,7 @@ use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_ldap::{LdapClient, SavedPassword, ServiceLogin, Transport, UserSearch};
 use cassmail_mail::{ManualClock, Secret, UnixTime};
 use cassmail_net::{Authorities, ProcessClock, TlsClient};
-use cassmail_service::{LdapAnswer, LdapResult, LdapServer as _};
+use cassmail_service::{LdapAnswer, LdapQuery, LdapResult, LdapServer as _};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -55,21 +55,21 @@ impl ScriptedServer {
             DnsLimits::default(),
         );
         let no_authority = Authorities::Fingerprint([0; 32]);
-        let client = LdapClient {
-            url: format!("ldap://{host}:{port}").parse().unwrap(),
-            login: Some(ServiceLogin::new("cn=cassmail".to_owned(), || {
+        let client = LdapClient::new(
+            format!("ldap://{host}:{port}").parse().unwrap(),
+            Some(ServiceLogin::new("cn=cassmail".to_owned(), || {
                 Ok(SavedPassword {
                     secret: Secret::new(SERVICE_PASSWORD.to_owned()),
                     saved_at: None,
                 })
             })),
-            search: UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
-            transport: Transport {
+            UserSearch::new("dc=example", "mail", "(cn=*)").unwrap(),
+            Transport {
                 resolver: Arc::new(resolver.unwrap()),
                 tls: TlsClient::new(&no_authority, &ProcessClock::manual().0).unwrap(),
                 clock: Arc::new(clock.clone()),
             },
-        };
+        );
 
         Self {
             ending: Ending::Close,
@@ -87,15 +87,24 @@ impl ScriptedServer {
     ) -> (LdapResult<LdapAnswer>, String) {
         let address = BOB.parse().unwrap();
         let password = Secret::new(password.to_owned());
-        self.exchange(self.client.check(&address, Some(&password)), answers)
-            .await
+        self.exchange(
+            self.client.check(LdapQuery {
+                password: Some(&password),
+                ..LdapQuery::of(&address)
+            }),
+            answers,
+        )
+        .await
     }
 
     /// Looks Bob up without a password, as a login with an app password does.
     pub(crate) async fn find(&self, answers: &[Vec<u8>]) -> LdapResult<LdapAnswer> {
-        self.exchange(self.client.check(&BOB.parse().unwrap(), None), answers)
-            .await
-            .0
+        self.exchange(
+            self.client.check(LdapQuery::of(&BOB.parse().unwrap())),
+            answers,
+        )
+        .await
+        .0
     }
 
     pub(crate) async fn users(&self, answers: &[Vec<u8>]) -> LdapResult<Vec<Vec<String>>> {

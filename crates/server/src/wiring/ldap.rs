@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use cassmail_config::{Ldap, Settings, read_secret};
+use cassmail_config::{GuessLimit, Ldap, Settings, read_secret};
 use cassmail_dns::{AllowedNetworks, DnsLimits, DnsResolver};
 use cassmail_ldap::{LdapClient, SavedPassword, ServiceLogin, Transport, UserSearch};
 use cassmail_mail::Secret;
@@ -56,19 +56,27 @@ fn directory(ldap: &Ldap, transport: &Transport) -> Result<LdapOptions, String> 
 
     let mut servers: Vec<Arc<dyn LdapServer>> = Vec::new();
     for url in &ldap.urls {
-        servers.push(Arc::new(LdapClient {
-            url: url.parse().map_err(|error| format!("urls: {error}"))?,
-            login: login
-                .clone()
-                .map(|(dn, file)| ServiceLogin::new(dn, move || read_password(&file))),
-            search: search.clone(),
-            transport: transport.clone(),
-        }));
+        let url = url.parse().map_err(|error| format!("urls: {error}"))?;
+        let login = login
+            .clone()
+            .map(|(dn, file)| ServiceLogin::new(dn, move || read_password(&file)));
+        servers.push(Arc::new(LdapClient::new(
+            url,
+            login,
+            search.clone(),
+            transport.clone(),
+        )));
     }
 
     Ok(LdapOptions {
         domains: ldap.domains.clone(),
         servers,
+        limits_guesses: match ldap.limit_guesses {
+            GuessLimit::Auto => None,
+            GuessLimit::On => Some(true),
+            GuessLimit::Off => Some(false),
+        },
+        refusal_ttl: ldap.refusal_ttl.0,
     })
 }
 

@@ -5,10 +5,10 @@
 //! mailbox with another user's password. An upgrade would store the LDAP password as a local one.
 
 use cassmail_mail::Address;
-use cassmail_store::directory::LoginService;
+use cassmail_store::directory::{Change, LoginService};
 use cassmail_wire::sasl::{LoginSuccess, Proof};
 
-use super::ldap::{LdapLogin, WRONG_PASSWORD};
+use super::ldap::{LdapLogin, LdapQuery, WRONG_PASSWORD};
 use super::throttle::Attempt;
 use super::{
     FoundAccount, LoggedIn, LoginFailure, Logins, MatchedCredential, app_password, verdict,
@@ -51,11 +51,16 @@ impl Logins {
 
         let mut login = LdapLogin {
             attempt,
-            address,
+            query: LdapQuery {
+                address,
+                entry: None,
+                password: Some(password),
+            },
             session_epoch: 0,
-            password: Some(password),
         };
-        let Some(FoundAccount { credentials, .. }) = account
+        let Some(FoundAccount {
+            id, credentials, ..
+        }) = account
             .as_ref()
             .filter(|account| account.profile.allows_logins())
         else {
@@ -66,12 +71,13 @@ impl Logins {
             }));
         };
         login.session_epoch = credentials.session_epoch;
+        login.query.entry = credentials.enforced_ldap_entry();
 
         // An app password is verified here; LDAP only says whether its user may still log in.
         let app_password_for = |service| app_password::matching(credentials, password, service);
         let credential = match service.and_then(app_password_for) {
             Some(name) => {
-                login.password = None;
+                login.query.password = None;
                 MatchedCredential::AppPassword(name)
             }
             None if app_password_for(LoginService::Pop3)
@@ -83,7 +89,16 @@ impl Logins {
             None => MatchedCredential::Own,
         };
 
-        self.ldap.check(&login).await?;
+        if let Some(entry) = self.ldap.check(&login).await?
+            && login.query.entry.is_none()
+            && credentials.stored_ldap_entry() == Some(&entry)
+        {
+            // The stored ID is of this directory. If the write fails, the next check repeats it.
+            let _ = self
+                .store
+                .change_credentials(*id, Change::enforce_ldap_entry(entry))
+                .await;
+        }
         verdict(account, Some(credential))
     }
 }

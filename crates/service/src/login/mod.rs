@@ -422,10 +422,25 @@ impl Logins {
 
     /// All sources and accounts with wrong passwords, in no order.
     pub(crate) fn throttled(&self) -> Vec<Throttled> {
-        let (mut all, mut seen) = (self.ldap.blocked(), HashSet::new());
+        let (mut all, paused): (Vec<_>, Vec<_>) = self
+            .ldap
+            .throttled()
+            .into_iter()
+            .partition(|account| account.used >= account.limit);
         all.extend(self.throttle.throttled(self.clock.now()));
-        all.retain(|one| seen.insert(one.key));
+        all.extend(paused);
+
+        let mut seen = HashSet::new();
+        all.retain(|throttled| seen.insert(throttled.key));
         all
+    }
+
+    /// For how long LDAP is not asked again about a login of an account that it has refused.
+    pub(crate) fn ldap_pause(&self, key: ThrottleKey) -> Option<Duration> {
+        match key {
+            ThrottleKey::Account(id) => self.ldap.paused_for(id),
+            ThrottleKey::Source(_) | ThrottleKey::KnownSource(..) => None,
+        }
     }
 
     /// Forgets the wrong passwords of a source or an account; returns whether it had any.

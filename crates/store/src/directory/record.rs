@@ -170,6 +170,10 @@ pub struct Credentials {
     /// The hash cannot show a new password, since a login may replace it with a better one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub session_epoch: u64,
+    /// The ID of the LDAP entry to which the account is known to belong. An ID in the hash alone
+    /// may be that of a former directory, since versions before 0.5.0 did not compare it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ldap_entry: Option<String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -299,6 +303,7 @@ impl Credentials {
             app_passwords: Vec::new(),
             former: Vec::new(),
             session_epoch: 0,
+            ldap_entry: None,
         }
     }
 
@@ -315,6 +320,17 @@ impl Credentials {
     /// Whether the password is in LDAP.
     pub fn uses_ldap(&self) -> bool {
         ldap_entry_id(&self.password_hash).is_some()
+    }
+
+    /// The ID of an LDAP entry that stands in place of the hash.
+    pub fn stored_ldap_entry(&self) -> Option<&str> {
+        ldap_entry_id(&self.password_hash).filter(|id| !id.is_empty())
+    }
+
+    /// The ID of the only LDAP entry that may log in; none if any entry with the address may.
+    pub fn enforced_ldap_entry(&self) -> Option<&str> {
+        self.stored_ldap_entry()
+            .filter(|id| self.ldap_entry.as_deref() == Some(id))
     }
 
     /// Remembers the keys of a password that was changed or removed, if it had some.

@@ -29,7 +29,7 @@ use crate::commands::inbound;
 use crate::commands::output::{only_if, prefixed, print_json, print_list};
 use crate::commands::password::{PasswordSource, warn_if_short};
 use crate::commands::trash::{self, trash_clause};
-use crate::commands::{account_export, import, quota, retention};
+use crate::commands::{account_export, import, ldap, quota, retention};
 
 /// Prints an account after a change. Errors are ignored, since the change has been made.
 async fn print_changed_account(client: &Client, address: &str) {
@@ -43,7 +43,11 @@ async fn print_changed_account(client: &Client, address: &str) {
 /// Fails before a store is opened if the command could not ask for its password.
 pub(crate) fn check(command: &AccountCommand) -> Outcome {
     match command {
-        AccountCommand::Add { password_stdin, .. }
+        AccountCommand::Add {
+            password_stdin,
+            ldap: false,
+            ..
+        }
         | AccountCommand::Password {
             password_stdin,
             ldap: false,
@@ -58,7 +62,13 @@ pub(crate) async fn account(client: &Client, command: AccountCommand) -> Outcome
     match command {
         AccountCommand::Add {
             address,
+            ldap: true,
+            ..
+        } => add_ldap_account(client, address).await,
+        AccountCommand::Add {
+            address,
             password_stdin,
+            ..
         } => add_account(client, address, PasswordSource::of(password_stdin)).await,
         AccountCommand::Show { address, json } => show::account(client, &address, json).await,
         AccountCommand::Bulk(command) => bulk::run(client, command).await,
@@ -167,6 +177,15 @@ async fn add_account(client: &Client, address: String, source: PasswordSource) -
 
     warn_if_short(client, &password).await;
     Ok(())
+}
+
+async fn add_ldap_account(client: &Client, address: String) -> Outcome {
+    let account = Json(NewAccount {
+        password_hash: Some(ldap::marker_of(client, &address).await?),
+        address,
+        ..NewAccount::default()
+    });
+    create(client, &account).await
 }
 
 /// Creates an account, and names the mail that it inherits with its address.

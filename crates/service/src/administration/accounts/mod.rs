@@ -7,6 +7,7 @@ pub(super) mod account_status;
 mod acting_user;
 mod deputies;
 mod ldap;
+mod ldap_import;
 mod password_length;
 mod quota;
 mod relays;
@@ -17,7 +18,8 @@ mod stored_passwords;
 pub use account_changes::AccountChange;
 pub use account_status::AccountStatus;
 pub use acting_user::ActingUser;
-pub use ldap::LdapImportOutcome;
+pub use ldap::LdapCheck;
+pub use ldap_import::{LdapBinding, LdapImportOptions, LdapImportOutcome, LdapImportPlan};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
 pub use quota::{QuotaChange, QuotaReport};
 pub use relays::RelaySummary;
@@ -361,7 +363,7 @@ impl Administration {
         {
             return Err(AdministrationError::OtherPasswordSource(profile.address));
         }
-        self.replace_password((id, profile, existing), password)
+        self.replace_password((id, profile, existing), password, Change::default())
             .await
     }
 
@@ -370,6 +372,7 @@ impl Administration {
         &self,
         (id, profile, existing): (AccountId, Profile, Credentials),
         password: NewPassword,
+        other_changes: Change<Credentials>,
     ) -> AdminResult<()> {
         let uses_ldap = existing.uses_ldap();
         let password = self.checked_password(&password).await?;
@@ -377,6 +380,7 @@ impl Administration {
             .credentials(&profile.address, password, existing.app_passwords)
             .await?;
         let change = Change::set_password(new, getrandom::u64()?, self.clock.wall())
+            .and(other_changes)
             .only_if(move |stored| stored.uses_ldap() == uses_ldap);
         self.change_credentials(id, &profile, change).await
     }
@@ -637,10 +641,13 @@ impl Administration {
         if hash == "*" {
             return Ok(Credentials::without_password());
         }
-        if ldap_entry_id(hash).is_some() {
+        if let Some(entry) = ldap_entry_id(hash) {
             self.check_all_nodes_know(NewerSetting::LdapPassword)
                 .await?;
-            return Ok(Credentials::of_hash(hash));
+            return Ok(Credentials {
+                ldap_entry: (!entry.is_empty()).then(|| entry.to_owned()),
+                ..Credentials::of_hash(hash)
+            });
         }
         let imported = self.passwords.import(hash)?;
         let setting = match old_scheme(&imported) {

@@ -53,6 +53,8 @@ pub struct ThrottleSummary {
     pub limit: u32,
     /// The time until a login is checked again.
     pub blocked_for: Duration,
+    /// The time until LDAP is asked again about a login that it has refused.
+    pub ldap_pause: Option<Duration>,
 }
 
 /// What failed logins are counted for.
@@ -112,7 +114,10 @@ impl LiveStatus {
                     address.map(|address| ThrottleTarget::KnownSourceOf(network, address))
                 }
             };
-            summaries.extend(target.map(|target| summary(target, LoginKind::Mail, throttled)));
+            summaries.extend(target.map(|target| ThrottleSummary {
+                ldap_pause: self.logins.ldap_pause(throttled.key),
+                ..summary(target, LoginKind::Mail, throttled)
+            }));
         }
         let at_administration = sorted(self.admin_logins.throttle().throttled(now));
         let mut administrators = Vec::new();
@@ -219,6 +224,7 @@ fn summary(target: ThrottleTarget, at: LoginKind, throttled: Throttled) -> Throt
         used: throttled.used,
         limit: throttled.limit,
         blocked_for: throttled.blocked_for,
+        ldap_pause: None,
     }
 }
 

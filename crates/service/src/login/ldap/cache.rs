@@ -9,6 +9,7 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 use cassmail_telemetry::Limit;
 
+use super::mismatches::OTHER_ENTRY;
 use super::server::WRONG_PASSWORD;
 use crate::login::LoginFailure;
 
@@ -20,13 +21,10 @@ pub(super) const MAX_GUESSES: u32 = 3;
 
 /// The count of guesses is reset this long after the last guess, as in Active Directory. A rate
 /// limit would not do: even slow guesses would add up to a lockout there.
-const GUESS_TTL: Duration = Duration::from_mins(30);
+pub(super) const GUESS_TTL: Duration = Duration::from_mins(30);
 
-/// The first pause before a refused password is sent again. With [`PAUSE_GROWTH`], the third pause
-/// is longer than [`GUESS_TTL`].
-const MIN_PAUSE: Duration = Duration::from_mins(1);
-const MAX_PAUSE: Duration = Duration::from_hours(1);
-const PAUSE_GROWTH: u32 = 6;
+/// The reason for a password that is not sent again yet.
+const PAUSED_PASSWORD: &str = "wrong password, as LDAP said recently; see cassmail ban list";
 
 /// Maximum number of cached refusals for one login name.
 const MAX_REFUSALS: usize = 8;
@@ -34,10 +32,11 @@ const MAX_REFUSALS: usize = 8;
 /// Identifies the credentials of a login, and says which limits apply to it.
 #[derive(Clone, Copy)]
 pub(super) struct CacheKey {
-    /// A keyed digest of the address, the session epoch and the password.
+    /// A keyed digest of the address, the entry, the session epoch and the password.
     pub(super) digest: [u8; 32],
     /// False for an app password: LDAP is then only asked whether the user may log in.
     pub(super) has_password: bool,
+    /// False also if the directory does not limit strangers.
     pub(super) is_from_stranger: bool,
 }
 
@@ -68,30 +67,42 @@ struct AcceptedLogin {
 
 struct Refusal {
     digest: [u8; 32],
-    /// `None` if the server has received the password, but has not answered.
-    reason: Option<&'static str>,
-    at: Moment,
-    /// How long after `at` the same login is not sent again.
-    pause: Duration,
+    reason: RefusalReason,
+    /// Until then the same login is not sent again.
+    until: Moment,
+}
+
+/// Why a login has failed in LDAP.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum RefusalReason {
+    /// The directory has refused it, with this text.
+    Refused(&'static str),
+    /// Servers have received the password, but none has answered.
+    Unanswered,
+    /// The account belongs to another entry.
+    OtherEntry,
+}
+
+/// The limits of one directory.
+#[derive(Clone, Copy)]
+pub(super) struct GuessRules {
+    /// Whether strangers have only [`MAX_GUESSES`].
+    pub(super) limits_strangers: bool,
+    /// How long a refused login is not sent again.
+    pub(super) pause: Duration,
+    /// How long a password is not sent again that may have counted toward a lockout.
+    pub(super) pause_of_wrong_password: Duration,
 }
 
 impl LoginCache {
     /// The cached result of a login; `None` if LDAP has to be asked.
     pub(super) fn lookup(&self, key: CacheKey, now: Moment) -> Option<Result<(), LoginFailure>> {
-        let refusal = self.last_refusal(key);
-
-        // The last accepted password is not limited like a guess, wherever its owner is now.
+        // The last accepted password is not limited like a guess, wherever its owner is now, and
+        // works at once after an outage.
         if let Some(login) = self.last_accepted(key)
             && login.digest == key.digest
         {
-            if login.is_fresh(now) {
-                return Some(Ok(()));
-            }
-            // After an outage, retry at once. Only a long pause applies, which means that the
-            // password seems to have become wrong: see `note_unanswered`.
-            return refusal
-                .filter(|refusal| refusal.has_long_pause() && refusal.is_paused(now))
-                .map(|refusal| Err(refusal.failure()));
+            return login.is_fresh(now).then_some(Ok(()));
         }
 
         let guesses = if key.is_guess() {
@@ -99,12 +110,16 @@ impl LoginCache {
         } else {
             0
         };
-        match refusal {
+        match self
+            .refusals
+            .iter()
+            .find(|refusal| refusal.digest == key.digest)
+        {
             Some(refusal) => {
                 // A password that was wrong before must leave the last guess for a new password.
-                let has_no_guess_left =
-                    refusal.reason == Some(WRONG_PASSWORD) && guesses + 1 >= MAX_GUESSES;
-                (refusal.is_paused(now) || has_no_guess_left).then(|| Err(refusal.failure()))
+                let has_no_guess_left = refusal.reason == RefusalReason::Refused(WRONG_PASSWORD)
+                    && guesses + 1 >= MAX_GUESSES;
+                (now < refusal.until || has_no_guess_left).then(|| Err(refusal.failure()))
             }
             None if guesses >= MAX_GUESSES => {
                 Some(Err(LoginFailure::TooMany(Limit::GuessesPerAccount)))
@@ -139,20 +154,35 @@ impl LoginCache {
         });
     }
 
-    pub(super) fn refuse(&mut self, key: CacheKey, reason: &'static str, at: Moment) {
-        self.last_accepted_mut(key)
-            .take_if(|login| login.digest == key.digest);
-        self.pause(key, Some(reason), reason == WRONG_PASSWORD, at);
-    }
+    pub(super) fn refuse(
+        &mut self,
+        key: CacheKey,
+        reason: RefusalReason,
+        rules: GuessRules,
+        now: Moment,
+    ) {
+        if reason != RefusalReason::Unanswered {
+            self.last_accepted_mut(key)
+                .take_if(|login| login.digest == key.digest);
+        }
 
-    /// Records a bind without an answer. A domain controller may be slow only for wrong passwords,
-    /// which it passes to another controller. So the password is paused like a wrong one if the
-    /// server has accepted another password (at `last_success`) since the previous try.
-    pub(super) fn note_unanswered(&mut self, key: CacheKey, last_success: Moment, at: Moment) {
-        let seems_wrong = self
-            .last_refusal(key)
-            .is_some_and(|refusal| refusal.at < last_success || refusal.has_long_pause());
-        self.pause(key, None, seems_wrong, at);
+        // A domain controller may be slow only for wrong passwords, which it passes to another.
+        let pause = match reason {
+            RefusalReason::Refused(WRONG_PASSWORD) | RefusalReason::Unanswered => {
+                rules.pause_of_wrong_password
+            }
+            RefusalReason::Refused(_) | RefusalReason::OtherEntry => rules.pause,
+        };
+
+        self.refusals.retain(|refusal| refusal.digest != key.digest);
+        if self.refusals.len() >= MAX_REFUSALS {
+            self.refusals.remove(0);
+        }
+        self.refusals.push(Refusal {
+            digest: key.digest,
+            reason,
+            until: now.after(pause),
+        });
     }
 
     fn last_accepted(&self, key: CacheKey) -> Option<AcceptedLogin> {
@@ -171,51 +201,20 @@ impl LoginCache {
         }
     }
 
-    fn last_refusal(&self, key: CacheKey) -> Option<&Refusal> {
-        self.refusals
-            .iter()
-            .find(|refusal| refusal.digest == key.digest)
-    }
-
-    /// Records a refusal. Its pause grows each time that the same login fails.
-    fn pause(
-        &mut self,
-        key: CacheKey,
-        reason: Option<&'static str>,
-        may_lock_out: bool,
-        at: Moment,
-    ) {
-        let digest = key.digest;
-        let previous = self
-            .refusals
-            .extract_if(.., |refusal| refusal.digest == digest)
-            .next();
-
-        // A user who is enabled again must not wait for an hour.
-        let max_pause = if may_lock_out { MAX_PAUSE } else { ANSWER_TTL };
-        let pause = previous.map_or(MIN_PAUSE, |previous| {
-            max_pause.min(previous.pause * PAUSE_GROWTH)
-        });
-
-        if self.refusals.len() >= MAX_REFUSALS {
-            self.refusals.remove(0);
-        }
-        self.refusals.push(Refusal {
-            digest,
-            reason,
-            at,
-            pause,
-        });
-    }
-
     /// Whether the right password would be accepted from the cache.
     pub(super) fn knows_password(&self, now: Moment) -> bool {
         self.password_login.is_some_and(|login| login.is_fresh(now))
     }
 
-    /// For how long strangers are refused; none if they are not.
-    pub(super) fn blocked_for(&self, now: Moment) -> Option<Duration> {
-        (self.guesses.at(now) >= MAX_GUESSES).then(|| self.guesses.resets_at.since(now))
+    /// The guesses that count now, and for how long they do.
+    pub(super) fn guesses(&self, now: Moment) -> (u32, Duration) {
+        (self.guesses.at(now), self.guesses.resets_at.since(now))
+    }
+
+    /// For how long some refused login is still not sent again.
+    pub(super) fn paused_for(&self, now: Moment) -> Option<Duration> {
+        let until = self.refusals.iter().map(|refusal| refusal.until).max()?;
+        (now < until).then(|| until.since(now))
     }
 
     /// Forgets refusals and guesses; returns whether there were any.
@@ -239,19 +238,14 @@ impl AcceptedLogin {
 }
 
 impl Refusal {
-    fn is_paused(&self, now: Moment) -> bool {
-        now.since(self.at) < self.pause
-    }
-
-    /// Only a password that may cause a lockout is paused for longer than [`ANSWER_TTL`].
-    fn has_long_pause(&self) -> bool {
-        self.pause > ANSWER_TTL
-    }
-
     fn failure(&self) -> LoginFailure {
         match self.reason {
-            Some(reason) => LoginFailure::Wrong(reason),
-            None => LoginFailure::Ldap("LDAP has just failed to check this password".to_owned()),
+            RefusalReason::Refused(WRONG_PASSWORD) => LoginFailure::Wrong(PAUSED_PASSWORD),
+            RefusalReason::Refused(reason) => LoginFailure::Wrong(reason),
+            RefusalReason::Unanswered => {
+                LoginFailure::Ldap("LDAP has recently failed to check this password".to_owned())
+            }
+            RefusalReason::OtherEntry => LoginFailure::Ldap(OTHER_ENTRY.to_owned()),
         }
     }
 }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{Address, Clock, Domain, Moment, Secret};
+use cassmail_mail::{Address, Clock, Domain};
 use cassmail_telemetry::Metrics;
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use super::server::{LdapAnswer, LdapError, LdapResult, LdapServer, LdapUser};
+use super::cache::{GUESS_TTL, GuessRules};
+use super::mismatches::Mismatches;
+use super::server::{LdapAnswer, LdapError, LdapQuery, LdapResult, LdapServer, LdapUser};
 
 /// Maximum number of logins that one node checks in a directory at once.
 const MAX_CONCURRENT_CHECKS: usize = 16;
@@ -27,12 +28,19 @@ pub struct LdapOptions {
     pub domains: Vec<Domain>,
     /// Servers with the same entries, the preferred one first.
     pub servers: Vec<Arc<dyn LdapServer>>,
+    /// Whether strangers have only a few guesses; none: only in Active Directory.
+    pub limits_guesses: Option<bool>,
+    /// How long a refused login is not sent again, unless Active Directory has counted it.
+    pub refusal_ttl: Duration,
 }
 
 /// The servers of a directory.
 pub(crate) struct LdapDirectory {
     domains: Vec<Domain>,
     servers: Vec<WatchedServer>,
+    limits_guesses: Option<bool>,
+    refusal_ttl: Duration,
+    pub(crate) mismatches: Mismatches,
     pub(super) permits: Semaphore,
     metrics: Arc<Metrics>,
 }
@@ -40,8 +48,6 @@ pub(crate) struct LdapDirectory {
 struct WatchedServer {
     client: Arc<dyn LdapServer>,
     has_failed: AtomicBool,
-    /// When the server last accepted the password of a user.
-    last_success: Mutex<Moment>,
 }
 
 impl LdapDirectory {
@@ -49,11 +55,13 @@ impl LdapDirectory {
         let watch = |client| WatchedServer {
             client,
             has_failed: AtomicBool::new(false),
-            last_success: Mutex::default(),
         };
         Self {
             domains: options.domains.iter().map(Domain::canonical).collect(),
             servers: options.servers.iter().cloned().map(watch).collect(),
+            limits_guesses: options.limits_guesses,
+            refusal_ttl: options.refusal_ttl,
+            mismatches: Mismatches::new(metrics.clone()),
             permits: Semaphore::new(MAX_CONCURRENT_CHECKS),
             metrics: metrics.clone(),
         }
@@ -68,52 +76,61 @@ impl LdapDirectory {
         self.servers.iter().all(WatchedServer::has_failed)
     }
 
-    /// Looks up an address, without a password, on the first server that answers.
-    pub(crate) async fn find(&self, address: &Address) -> LdapResult<LdapAnswer> {
-        self.check(address, None, Moment::default()).await.0
+    /// The limits for wrong passwords.
+    pub(super) fn rules(&self) -> GuessRules {
+        let is_active_directory = self
+            .servers
+            .iter()
+            .any(|server| server.client.is_active_directory());
+        GuessRules {
+            limits_strangers: self.limits_guesses.unwrap_or(is_active_directory),
+            pause: self.refusal_ttl,
+            pause_of_wrong_password: if is_active_directory {
+                GUESS_TTL
+            } else {
+                self.refusal_ttl
+            },
+        }
     }
 
-    /// Asks the servers in turn. Returns the first answer, and when its server last accepted a
-    /// password. At most one server receives the password, since each would count a wrong one.
-    pub(super) async fn check(
-        &self,
-        address: &Address,
-        password: Option<&Secret>,
-        now: Moment,
-    ) -> (LdapResult<LdapAnswer>, Moment) {
+    /// Asks the servers in turn, and returns the first answer.
+    pub(crate) async fn check(&self, query: LdapQuery<'_>) -> LdapResult<LdapAnswer> {
         let mut errors = Vec::new();
+        let mut is_password_sent = false;
         for server in self.working_first() {
-            let answer = match self.check_at(server, address, password).await {
-                Ok(answer) => Ok(answer),
-                Err(error @ LdapError::Entry(_)) => Err(LdapError::Entry(server.describe(&error))),
-                Err(error @ LdapError::Unanswered(_)) => {
-                    Err(LdapError::Unanswered(server.describe(&error)))
+            match self.check_at(server, query).await {
+                Ok(answer) => return Ok(answer),
+                Err(error @ LdapError::Entry(_)) => {
+                    return Err(LdapError::Entry(server.describe(&error)));
                 }
-                Err(error @ LdapError::Server(_)) => {
+                Err(error) => {
+                    is_password_sent |= matches!(error, LdapError::Unanswered(_));
                     errors.push(server.describe(&error));
-                    continue;
                 }
-            };
-
-            if password.is_some() && matches!(answer, Ok(LdapAnswer::Found(_))) {
-                *server.last_success.lock() = now;
             }
-            return (answer, *server.last_success.lock());
         }
 
-        (Err(LdapError::Server(errors.join("; "))), Moment::default())
+        let text = errors.join("; ");
+        Err(if is_password_sent {
+            LdapError::Unanswered(text)
+        } else {
+            LdapError::Server(text)
+        })
     }
 
     /// The URL and the answer of each server, up to the first that refuses the password.
     pub(crate) async fn check_each(
         &self,
-        address: &Address,
-        password: Option<&Secret>,
+        query: LdapQuery<'_>,
     ) -> Vec<(String, LdapResult<LdapAnswer>)> {
         let mut answers = Vec::new();
         for server in &self.servers {
-            let answer = self.check_at(server, address, password).await;
-            let is_last = password.is_some() && matches!(answer, Ok(LdapAnswer::Refused(_)));
+            let answer = self.check_at(server, query).await;
+            let is_last = query.password.is_some()
+                && matches!(
+                    answer,
+                    Ok(LdapAnswer::Refused(_) | LdapAnswer::Inactive(..))
+                );
             answers.push((server.client.url().to_owned(), answer));
             if is_last {
                 break;
@@ -145,9 +162,10 @@ impl LdapDirectory {
         for interval in (0..INTERVALS_PER_ROUND).cycle() {
             for server in &self.servers {
                 if interval == 0 || server.has_failed() {
-                    let _ = self.check_at(server, &probe_address, None).await;
+                    let _ = self.check_at(server, LdapQuery::of(&probe_address)).await;
                 }
             }
+            self.mismatches.expire(clock.now());
             clock.sleep(PROBE_INTERVAL).await;
         }
     }
@@ -162,10 +180,9 @@ impl LdapDirectory {
     async fn check_at(
         &self,
         server: &WatchedServer,
-        address: &Address,
-        password: Option<&Secret>,
+        query: LdapQuery<'_>,
     ) -> LdapResult<LdapAnswer> {
-        let answer = server.client.check(address, password).await;
+        let answer = server.client.check(query).await;
 
         let failure = match &answer {
             Err(LdapError::Server(reason) | LdapError::Unanswered(reason)) => Some(reason.clone()),
@@ -175,7 +192,7 @@ impl LdapDirectory {
             .has_failed
             .store(failure.is_some(), Ordering::Relaxed);
         // The name includes a domain, since two directories may be on one server.
-        let domain = self.domains.first().unwrap_or(address.domain());
+        let domain = self.domains.first().unwrap_or(query.address.domain());
         let part = format!("The LDAP server {} of {domain}", server.client.url());
         self.metrics.failing_parts.set(&part, failure);
 

@@ -3,21 +3,24 @@
 
 mod cache;
 mod directory;
+pub(crate) mod mismatches;
 mod server;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Address, Clock, Domain, LruMap, Secret};
+use cassmail_mail::{AccountId, Clock, Domain, LruMap, Secret};
 use cassmail_telemetry::Metrics;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
-use cache::{CacheKey, LoginCache, MAX_GUESSES};
+use cache::{CacheKey, LoginCache, MAX_GUESSES, RefusalReason};
 pub(crate) use directory::LdapDirectory;
 pub use directory::LdapOptions;
+use mismatches::OTHER_ENTRY;
 pub use server::{
-    LdapAnswer, LdapError, LdapFuture, LdapResult, LdapServer, LdapUser, WRONG_PASSWORD,
+    LdapAnswer, LdapError, LdapFuture, LdapQuery, LdapResult, LdapServer, LdapUser, LdapUserState,
+    WRONG_PASSWORD,
 };
 
 use super::throttle::{Attempt, ThrottleKey, Throttled, ThrottledName};
@@ -30,11 +33,10 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
 /// A login that LDAP has to decide.
 pub(super) struct LdapLogin<'a> {
     pub(super) attempt: Attempt,
-    /// The account's own address, which may differ from what the client has typed.
-    pub(super) address: &'a Address,
+    /// It has the account's own address, which may differ from what the client has typed, and no
+    /// password for an app password, which is never sent.
+    pub(super) query: LdapQuery<'a>,
     pub(super) session_epoch: u64,
-    /// None for an app password, which is never sent.
-    pub(super) password: Option<&'a Secret>,
 }
 
 /// The directories of this node, with their cached answers.
@@ -89,14 +91,19 @@ impl Ldap {
     }
 
     /// Succeeds if the directory accepts this login, or has accepted it in the last five minutes.
-    pub(super) async fn check(&self, login: &LdapLogin<'_>) -> Result<(), LoginFailure> {
+    /// Returns the ID of the entry if the directory has just named one.
+    pub(super) async fn check(
+        &self,
+        login: &LdapLogin<'_>,
+    ) -> Result<Option<String>, LoginFailure> {
         let directory = self.directory_for(login)?;
         let name = login.attempt.name;
-        let key = self.cache_key(login);
+        // The rules of the directory may become known while this login waits.
+        let key = || self.cache_key(login, directory);
 
-        let lookup = || self.with_cache(name, |cache| cache.lookup(key, self.clock.now()));
+        let lookup = || self.with_cache(name, |cache| cache.lookup(key(), self.clock.now()));
         if let Some(result) = lookup() {
-            return result;
+            return result.map(|()| None);
         }
 
         let wait_for_turn = async {
@@ -114,27 +121,46 @@ impl Ldap {
         };
         // An earlier login in the queue may have filled the cache.
         if let Some(result) = lookup() {
-            return result;
+            return result.map(|()| None);
         }
 
-        let asked_at = self.clock.now();
-        let previous_guesses = self.with_cache(name, |cache| cache.count_guess(key, asked_at));
-        let (answer, last_success) = directory
-            .check(login.address, login.password, asked_at)
-            .await;
+        self.ask(directory, login, key()).await
+    }
 
-        self.with_cache(name, |cache| match answer {
-            Ok(LdapAnswer::Found(_)) => {
+    /// Asks the directory, and caches its answer.
+    async fn ask(
+        &self,
+        directory: &LdapDirectory,
+        login: &LdapLogin<'_>,
+        key: CacheKey,
+    ) -> Result<Option<String>, LoginFailure> {
+        let LdapLogin { attempt, query, .. } = *login;
+        let asked_at = self.clock.now();
+        let previous_guesses =
+            self.with_cache(attempt.name, |cache| cache.count_guess(key, asked_at));
+        let answer = directory.check(query).await;
+
+        let now = self.clock.now();
+        let rules = directory.rules();
+        self.with_cache(attempt.name, |cache| match answer {
+            Ok(LdapAnswer::Found(user)) if !query.accepts(&user) => {
+                cache.restore_guesses(previous_guesses);
+                cache.refuse(key, RefusalReason::OtherEntry, rules, now);
+                directory.mismatches.report(query.address, now);
+                Err(LoginFailure::Ldap(OTHER_ENTRY.to_owned()))
+            }
+            Ok(LdapAnswer::Found(user)) => {
                 cache.restore_guesses(previous_guesses);
                 cache.accept(key, asked_at);
-                Ok(())
+                directory.mismatches.forget(query.address);
+                Ok(user.id)
             }
-            Ok(LdapAnswer::Refused(reason)) => {
-                cache.refuse(key, reason, asked_at);
+            Ok(LdapAnswer::Refused(reason) | LdapAnswer::Inactive(_, reason)) => {
+                cache.refuse(key, RefusalReason::Refused(reason), rules, now);
                 Err(LoginFailure::Wrong(reason))
             }
             Err(LdapError::Unanswered(error)) => {
-                cache.note_unanswered(key, last_success, asked_at);
+                cache.refuse(key, RefusalReason::Unanswered, rules, now);
                 Err(LoginFailure::Ldap(error))
             }
             Err(LdapError::Server(error) | LdapError::Entry(error)) => {
@@ -149,7 +175,7 @@ impl Ldap {
     /// account.
     pub(super) fn imitate(&self, login: &LdapLogin<'_>) -> Result<(), LoginFailure> {
         let directory = self.directory_for(login)?;
-        let key = self.cache_key(login);
+        let key = self.cache_key(login, directory);
 
         let mut names = self.unknown_names.lock();
         let now = self.clock.now();
@@ -162,7 +188,12 @@ impl Ldap {
             }
             None => {
                 cache.count_guess(key, now);
-                cache.refuse(key, WRONG_PASSWORD, now);
+                cache.refuse(
+                    key,
+                    RefusalReason::Refused(WRONG_PASSWORD),
+                    directory.rules(),
+                    now,
+                );
                 Ok(())
             }
         }
@@ -176,23 +207,32 @@ impl Ldap {
             .is_some_and(|cache| cache.knows_password(self.clock.now()))
     }
 
-    /// The accounts that have reached the limit for guesses of strangers.
-    pub(super) fn blocked(&self) -> Vec<Throttled> {
+    /// The accounts that have reached the limit for guesses of strangers, or have a paused login.
+    pub(super) fn throttled(&self) -> Vec<Throttled> {
         let now = self.clock.now();
-        let mut blocked = Vec::new();
+        let mut throttled = Vec::new();
         for (name, cache) in self.accounts.lock().iter() {
+            let (used, blocked_for) = cache.guesses(now);
             if let ThrottledName::Account(id) = name
-                && let Some(blocked_for) = cache.blocked_for(now)
+                && (used >= MAX_GUESSES || cache.paused_for(now).is_some())
             {
-                blocked.push(Throttled {
+                throttled.push(Throttled {
                     key: ThrottleKey::Account(*id),
-                    used: MAX_GUESSES,
+                    used,
                     limit: MAX_GUESSES,
                     blocked_for,
                 });
             }
         }
-        blocked
+        throttled
+    }
+
+    /// For how long a refused login of an account is still not sent again.
+    pub(super) fn paused_for(&self, account: AccountId) -> Option<Duration> {
+        self.accounts
+            .lock()
+            .peek(&ThrottledName::Account(account))?
+            .paused_for(self.clock.now())
     }
 
     /// Forgets the refusals of an account; returns whether it had any.
@@ -205,7 +245,7 @@ impl Ldap {
 
     /// The directory for a login. If none is configured, the status reports that, too.
     fn directory_for(&self, login: &LdapLogin<'_>) -> Result<&LdapDirectory, LoginFailure> {
-        let domain = login.address.domain();
+        let domain = login.query.address.domain();
         self.directory(domain).ok_or_else(|| {
             let reason = format!("the password is in LDAP, but no [[login.ldap]] has {domain}");
             let advice = format!("{reason}; add that or set local passwords, then restart");
@@ -215,15 +255,19 @@ impl Ldap {
         })
     }
 
-    fn cache_key(&self, login: &LdapLogin<'_>) -> CacheKey {
-        let account = format!("{} {}\n", login.session_epoch, login.address);
+    fn cache_key(&self, login: &LdapLogin<'_>, directory: &LdapDirectory) -> CacheKey {
+        let account = format!(
+            "{} {:?} {}\n",
+            login.session_epoch, login.query.entry, login.query.address
+        );
         let digest = Sha256::new_with_prefix(self.digest_key)
             .chain_update(account)
-            .chain_update(login.password.map_or("", Secret::expose));
+            .chain_update(login.query.password.map_or("", Secret::expose));
         CacheKey {
             digest: digest.finalize().into(),
-            has_password: login.password.is_some(),
-            is_from_stranger: login.attempt.is_from_stranger(),
+            has_password: login.query.password.is_some(),
+            is_from_stranger: login.attempt.is_from_stranger()
+                && directory.rules().limits_strangers,
         }
     }
 

@@ -17,6 +17,46 @@ pub struct LdapUser {
     pub id: Option<String>,
     /// The values of the address attribute, which need not be valid addresses.
     pub addresses: Vec<String>,
+    /// Whether the user may log in.
+    pub state: LdapUserState,
+}
+
+/// What an entry says about the logins of its user. Only Active Directory says anything.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LdapUserState {
+    /// Nothing in the entry forbids them.
+    Active,
+    /// The user is disabled or has expired, as the text says.
+    Inactive(&'static str),
+    /// The entry has no flags: it is a group or a contact, or they may not be read.
+    Unknown,
+}
+
+/// A question about the user with an address.
+#[derive(Debug, Clone, Copy)]
+pub struct LdapQuery<'a> {
+    /// The address.
+    pub address: &'a Address,
+    /// The ID of the entry that is meant if several have the address.
+    pub entry: Option<&'a str>,
+    /// The password to check.
+    pub password: Option<&'a Secret>,
+}
+
+impl<'a> LdapQuery<'a> {
+    /// Asks only for the entry with an address.
+    pub fn of(address: &'a Address) -> Self {
+        Self {
+            address,
+            entry: None,
+            password: None,
+        }
+    }
+
+    /// Whether a user is the entry that is meant, if one is.
+    pub fn accepts(&self, user: &LdapUser) -> bool {
+        self.entry.is_none_or(|id| user.id.as_deref() == Some(id))
+    }
 }
 
 /// What a server says about a user.
@@ -26,6 +66,8 @@ pub enum LdapAnswer {
     Found(LdapUser),
     /// The user may not log in. Only the operator may see the reason.
     Refused(&'static str),
+    /// This entry has the address, but may not log in, for this reason. No password was sent.
+    Inactive(LdapUser, &'static str),
 }
 
 /// Why a request has failed. No error says whether the password is right.
@@ -54,13 +96,14 @@ pub trait LdapServer: Debug + Send + Sync {
     fn url(&self) -> &str;
 
     /// Finds the user with this address, and checks the password if there is one.
-    fn check<'a>(
-        &'a self,
-        address: &'a Address,
-        password: Option<&'a Secret>,
-    ) -> LdapFuture<'a, LdapAnswer>;
+    fn check<'a>(&'a self, query: LdapQuery<'a>) -> LdapFuture<'a, LdapAnswer>;
 
-    /// Lists all users who may log in, or fails; the list is never partial. If such a user shares
-    /// an address with other entries, even disabled ones, each of them is listed with it.
+    /// Whether the server has returned an entry of Active Directory, which counts wrong passwords
+    /// toward a lockout from Windows.
+    fn is_active_directory(&self) -> bool {
+        false
+    }
+
+    /// Lists all users, also inactive ones, or fails; the list is never partial.
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>>;
 }

@@ -1,12 +1,12 @@
 //! Neither strangers nor old passwords lock a user out of the directory.
 
 use cassmail_service::LdapError;
-use cassmail_store::directory::LoginService;
+use cassmail_store::directory::{DomainAccess, LoginService};
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use proptest::prelude::*;
 
-use super::{ANN, BOB, Clinic, MINUTE};
+use super::{BOB, Clinic, MINUTE};
 use crate::node::address;
 
 const STRANGER: [u8; 4] = [198, 51, 100, 1];
@@ -45,12 +45,19 @@ async fn the_limit_is_listed_and_can_be_lifted() {
     let bob = address(BOB);
 
     guess_at_once(&clinic).await;
-    clinic.put_user(BOB, "a");
-    assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "wrong");
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "too many");
     assert_eq!(status.blocked_accounts().await.unwrap(), [address(BOB)]);
 
     assert!(status.unblock_account(&bob).await.unwrap());
-    assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "in");
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
+
+    let checks = clinic.servers[0].checks();
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "a").await, "wrong");
+    assert_eq!(
+        clinic.servers[0].checks(),
+        checks + 1,
+        "the pause has ended, too"
+    );
 }
 
 #[tokio::test]
@@ -64,7 +71,7 @@ async fn a_guess_counts_although_its_client_hangs_up() {
 
 #[tokio::test]
 async fn a_phone_with_an_old_password_is_rarely_passed_on_and_can_get_the_new_one() {
-    for (source, minutes, checks) in [(super::OFFICE, 40, 3), (HOTEL, 20, 2)] {
+    for (source, minutes, checks) in [(super::OFFICE, 70, 3), (HOTEL, 20, 1)] {
         let clinic = Clinic::build().await;
         for _ in 0..minutes {
             assert_eq!(clinic.log_in_from(source, BOB, "old").await, "wrong");
@@ -104,40 +111,55 @@ async fn passwords_that_get_no_answer_count_but_are_not_called_wrong() {
     for password in ["of bob", "of bob", "a", "b", "c", "d"] {
         assert_ne!(clinic.log_in_from(HOTEL, BOB, password).await, "wrong");
     }
-    assert_eq!(clinic.servers[0].checks() + clinic.servers[1].checks(), 3);
+    assert_eq!(
+        clinic.servers.each_ref().map(|server| server.checks()),
+        [3, 3]
+    );
 
     clinic.set_down(false);
-    clinic.node.advance(MINUTE);
+    clinic.node.advance(30 * MINUTE);
     assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
 }
 
 #[tokio::test]
-async fn an_old_password_without_an_answer_is_rarely_sent_if_others_get_one() {
-    for (others_log_in, expected_checks, final_reply) in [(true, 3, "later"), (false, 30, "in")] {
-        let clinic = Clinic::build().await;
-        assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
-        clinic.node.advance(5 * MINUTE);
+async fn a_password_that_one_server_does_not_answer_goes_to_the_next() {
+    let clinic = Clinic::build().await;
+    *clinic.servers[0].error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
+    assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
+}
 
-        let checks = || clinic.servers[0].checks() + clinic.servers[1].checks();
-        let mut count = 0;
-        for _ in 0..30 {
-            for server in &clinic.servers {
-                *server.error.lock() = Some(LdapError::Unanswered("no answer".to_owned()));
-            }
-            let before = checks();
-            assert_eq!(clinic.log_in(BOB, "of bob").await, "later");
-            count += checks() - before;
-
-            clinic.set_down(false);
-            clinic.node.advance(MINUTE);
-            if others_log_in {
-                assert_eq!(clinic.log_in(ANN, "of ann").await, "in");
-            }
-        }
-
-        assert_eq!(count, expected_checks);
-        assert_eq!(clinic.log_in(BOB, "of bob").await, final_reply);
+#[tokio::test]
+async fn outside_of_active_directory_strangers_block_no_new_password() {
+    let clinic = Clinic::with_open_ldap().await;
+    for guess in ["a", "b", "c", "d"] {
+        assert_eq!(clinic.log_in_from(STRANGER, BOB, guess).await, "wrong");
     }
+    assert_eq!(clinic.log_in_from(HOTEL, BOB, "of bob").await, "in");
+}
+
+#[tokio::test]
+async fn after_an_unlock_the_pause_is_listed_and_ends_within_a_minute() {
+    let clinic = Clinic::with_open_ldap().await;
+    clinic.put_user(BOB, "locked");
+    for _ in 0..10 {
+        clinic.node.advance(MINUTE);
+        assert_eq!(clinic.log_in(BOB, "of bob").await, "wrong");
+    }
+
+    let listed = clinic
+        .node
+        .live_status
+        .throttled(&DomainAccess::All)
+        .await
+        .unwrap();
+    assert!(
+        listed.iter().any(|line| line.ldap_pause.is_some()),
+        "{listed:?}"
+    );
+
+    clinic.put_user(BOB, "of bob");
+    clinic.node.advance(MINUTE);
+    assert_eq!(clinic.log_in(BOB, "of bob").await, "in");
 }
 
 #[tokio::test]

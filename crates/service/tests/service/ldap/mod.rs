@@ -3,15 +3,17 @@
 mod accounts;
 mod guesses;
 mod logins;
+mod successors;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{Address, Secret, hex};
+use cassmail_mail::hex;
 use cassmail_service::{
-    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapResult, LdapServer, LdapUser, LoginFailure,
-    WRONG_PASSWORD,
+    LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapQuery, LdapResult, LdapServer, LdapUser,
+    LdapUserState, LoginFailure, WRONG_PASSWORD,
 };
 use cassmail_store::directory::LoginService;
 use cassmail_wire::Source;
@@ -25,6 +27,10 @@ const BOB: &str = "bob@here.example";
 const MINUTE: Duration = Duration::from_mins(1);
 const OFFICE: [u8; 4] = [10, 0, 0, 1];
 
+/// Passwords that stand for the state of an entry.
+const DISABLED: &str = "of a disabled user";
+const GROUP: &str = "of a group";
+
 /// The password of each user. The key is the user's addresses, separated by spaces.
 type Users = Arc<Mutex<BTreeMap<String, String>>>;
 
@@ -32,6 +38,7 @@ type Users = Arc<Mutex<BTreeMap<String, String>>>;
 struct FakeServer {
     url: &'static str,
     users: Users,
+    is_open_ldap: AtomicBool,
     error: Mutex<Option<LdapError>>,
     /// The password of each check.
     received_passwords: Mutex<Vec<Option<String>>>,
@@ -60,6 +67,11 @@ fn entry(addresses: &str, password: &str) -> LdapUser {
         id: password
             .strip_prefix("of ")
             .map(|name| hex(name.as_bytes())),
+        state: match password {
+            DISABLED => LdapUserState::Inactive("disabled"),
+            GROUP => LdapUserState::Unknown,
+            _ => LdapUserState::Active,
+        },
         addresses: addresses.split(' ').map(str::to_owned).collect(),
     }
 }
@@ -71,8 +83,9 @@ impl LdapServer for FakeServer {
 
     fn check<'a>(
         &'a self,
-        address: &'a Address,
-        password: Option<&'a Secret>,
+        LdapQuery {
+            address, password, ..
+        }: LdapQuery<'a>,
     ) -> LdapFuture<'a, LdapAnswer> {
         Box::pin(async move {
             let password = password.map(|password| password.expose().to_owned());
@@ -81,6 +94,9 @@ impl LdapServer for FakeServer {
 
             Ok(match self.users.lock().get(&address.to_string()) {
                 None => LdapAnswer::Refused("not found"),
+                Some(state) if state == DISABLED => {
+                    LdapAnswer::Inactive(entry(&address.to_string(), state), "disabled")
+                }
                 Some(user_password) if password.is_some_and(|sent| sent != *user_password) => {
                     LdapAnswer::Refused(WRONG_PASSWORD)
                 }
@@ -89,6 +105,10 @@ impl LdapServer for FakeServer {
                 }
             })
         })
+    }
+
+    fn is_active_directory(&self) -> bool {
+        !self.is_open_ldap.load(Ordering::Relaxed)
     }
 
     fn users(&self) -> LdapFuture<'_, Vec<LdapUser>> {
@@ -125,6 +145,8 @@ impl Clinic {
         let directory = LdapOptions {
             domains: vec![address(BOB).domain().clone()],
             servers: vec![servers[0].clone(), servers[1].clone()],
+            limits_guesses: None,
+            refusal_ttl: MINUTE,
         };
         let node = TestNode::adjusted(|options| options.logins.ldap = vec![directory]).await;
         let clinic = Self {
@@ -137,6 +159,14 @@ impl Clinic {
         clinic.put_user(BOB, "of bob");
         accounts::import(&clinic.node.administration, true).await;
         clinic.servers[0].received_passwords.lock().clear();
+        clinic
+    }
+
+    async fn with_open_ldap() -> Self {
+        let clinic = Self::build().await;
+        for server in &clinic.servers {
+            server.is_open_ldap.store(true, Ordering::Relaxed);
+        }
         clinic
     }
 

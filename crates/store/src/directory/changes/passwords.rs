@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{Author, Change, Changeable as _, Edit};
 use crate::ErrorKind;
 use crate::directory::record::decode;
-use crate::directory::{AppPassword, Credentials, RecordError};
+use crate::directory::{AppPassword, Credentials, LDAP_MARKER, RecordError};
 
 /// The stored fields that resolve concurrent edits. A record that is written whole needs only the
 /// epoch, since [`Credentials`] holds the resolved state.
@@ -86,6 +86,7 @@ impl Change<Credentials> {
                 void.iter()
                     .map(|app| app_password_edit(&app.sha_256, Value::Null)),
             );
+            edits.extend(new.ldap_entry.as_deref().map(ldap_entry_edit));
             edits.extend(former_password_edit(old.scram_sha_256.clone(), old, now));
             Ok(edits)
         })
@@ -107,6 +108,32 @@ impl Change<Credentials> {
             stored.password_hash == old.password_hash
                 && stored.scram_sha_256 == old.scram_sha_256
                 && stored.session_epoch == old.session_epoch
+        })
+    }
+
+    /// Notes that the account belongs to the LDAP entry whose ID it has; `Conflict` if it has
+    /// another ID by then. No password and no session changes.
+    pub fn enforce_ldap_entry(id: String) -> Self {
+        Self::of(ldap_entry_edit(&id))
+            .by(Author::Server)
+            .only_if(move |stored| stored.stored_ldap_entry() == Some(&id))
+    }
+
+    /// Gives an account with a password in LDAP the ID of its entry. Sessions and app passwords
+    /// continue. `Conflict` if the stored credentials no longer match `old`.
+    pub fn set_ldap_entry(old: Credentials, id: &str) -> Self {
+        let new = Credentials::of_hash([LDAP_MARKER, id].concat());
+        Self::upgrade_hash(old, new).and(Self::of(ldap_entry_edit(id)))
+    }
+
+    /// Removes all app passwords. With a new password, also those that a user creates meanwhile.
+    pub fn remove_app_passwords() -> Self {
+        Self::derived(|row, _| {
+            let apps = Epochs::of(row)?.app_passwords;
+            Ok(apps
+                .iter()
+                .map(|app| app_password_edit(&app.sha_256, Value::Null))
+                .collect())
         })
     }
 
@@ -151,6 +178,10 @@ fn password_edit(new: &Credentials, epoch: u64, kept_app_passwords: &[String]) -
         name: "password".to_owned(),
         values: values.map(|(path, value)| (path.to_owned(), value)).into(),
     }
+}
+
+fn ldap_entry_edit(id: &str) -> Edit {
+    Edit::field("ldap_entry", id.into())
 }
 
 /// Both sides of a cut can use the same name, so the digest identifies an app password.

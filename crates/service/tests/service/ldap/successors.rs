@@ -1,0 +1,115 @@
+//! An account belongs to an entry, not to whoever has its address in the directory.
+
+use cassmail_mail::Secret;
+use cassmail_service::administration::accounts::LdapImportOptions;
+use cassmail_store::NewAccount;
+use cassmail_store::directory::{Credentials, LoginService};
+
+use super::accounts::{import, import_with};
+use super::{BOB, Clinic, MINUTE};
+use crate::node::address;
+
+const EVE: &str = "eve@here.example";
+
+/// Creates Eve's account as 0.4.0 has stored it.
+async fn with_older_account(marker: &str) -> Clinic {
+    let clinic = Clinic::build().await;
+    let account = NewAccount::new(
+        address(EVE),
+        Credentials::of_hash(marker),
+        cassmail_mail::UnixTime::default(),
+    );
+    clinic.node.store.create_account(account).await.unwrap();
+    clinic.put_user(EVE, "of eve");
+    clinic
+}
+
+#[tokio::test]
+async fn a_successor_waits_for_a_confirmation_which_ends_the_app_passwords() {
+    let clinic = Clinic::build().await;
+    let failures = || clinic.node.metrics.failing_parts.reasons();
+    let phone = clinic.app_password(LoginService::Pop3).await;
+    clinic.put_user(BOB, "of his successor");
+
+    assert_eq!(clinic.log_in(BOB, &phone).await, "later");
+    assert_eq!(clinic.log_in(BOB, "of his successor").await, "later");
+    assert!(failures()["The login of bob@here.example"].contains("--ldap"));
+
+    clinic
+        .node
+        .administration
+        .use_ldap_password(&address(BOB))
+        .await
+        .unwrap();
+    assert!(failures().is_empty());
+    assert_eq!(clinic.log_in(BOB, &phone).await, "wrong");
+    assert_eq!(clinic.log_in(BOB, "of his successor").await, "in");
+}
+
+#[tokio::test]
+async fn a_move_to_a_new_directory_keeps_the_app_passwords() {
+    let clinic = Clinic::build().await;
+    let phone = clinic.app_password(LoginService::Pop3).await;
+    clinic.put_user(BOB, "of the new bob");
+    assert_eq!(clinic.log_in(BOB, &phone).await, "later");
+
+    let options = LdapImportOptions {
+        converts: false,
+        is_new_directory: true,
+    };
+    assert_eq!(
+        import_with(&clinic.node.administration, options).await,
+        "ann Unchanged, bob Unchanged"
+    );
+    assert_eq!(clinic.log_in(BOB, &phone).await, "in");
+}
+
+#[tokio::test]
+async fn a_local_password_ends_the_app_passwords_that_ldap_would_refuse() {
+    for (holder, expected) in [
+        ("of bob", "in"),
+        ("of his successor", "wrong"),
+        (super::DISABLED, "wrong"),
+    ] {
+        let clinic = Clinic::build().await;
+        let phone = clinic.app_password(LoginService::Pop3).await;
+        clinic.put_user(BOB, holder);
+
+        let password = Secret::new("local".to_owned());
+        clinic
+            .node
+            .administration
+            .use_local_password(&address(BOB), password)
+            .await
+            .unwrap();
+        assert_eq!(clinic.log_in(BOB, &phone).await, expected, "{holder}");
+    }
+}
+
+#[tokio::test]
+async fn an_older_id_is_enforced_once_it_has_agreed_or_an_import_has_stored_it() {
+    for (marker, imports, reply_to_successor) in [
+        ("{LDAP}657665", false, "later"),
+        ("{LDAP}657665", true, "later"),
+        ("{LDAP}", false, "in"),
+        ("{LDAP}", true, "later"),
+        // The ID of a former directory.
+        ("{LDAP}00", false, "in"),
+        ("{LDAP}00", true, "in"),
+    ] {
+        let clinic = with_older_account(marker).await;
+        if imports {
+            import(&clinic.node.administration, false).await;
+        } else {
+            assert_eq!(clinic.log_in(EVE, "of eve").await, "in");
+        }
+
+        clinic.put_user(EVE, "of her successor");
+        clinic.node.advance(5 * MINUTE);
+        assert_eq!(
+            clinic.log_in(EVE, "of her successor").await,
+            reply_to_successor,
+            "{marker} {imports}"
+        );
+    }
+}
