@@ -17,6 +17,7 @@
 //! | the copy of an account in its directory, and counts, during an upgrade | `account_copies` |
 //! | accounts that are found without their address row | `address_marks` |
 //! | the index of the targets of aliases and forwards | `targets` |
+//! | people who leave, and their successors; also on the embedded store | `leaving` |
 //! | different messages under one ID | `two_texts` |
 //! | domains in the memory of a node | `domains` |
 //! | how much of the index a search of the trace reads | `traces` |
@@ -37,6 +38,7 @@ mod facts;
 mod failed_requests;
 mod growth;
 mod item_sets;
+mod leaving;
 mod one_sided;
 mod outages;
 mod queue;
