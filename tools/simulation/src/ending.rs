@@ -19,7 +19,7 @@ use crate::plan::Plan;
 use crate::server::Server;
 use crate::work::poll::{PollStyle, poll};
 use crate::work::settings::{Subject, observe};
-use crate::work::{MOVING_MAILBOX, contest, queue, records, scrub, trash};
+use crate::work::{MOVING_MAILBOX, contest, queue, records, scrub, succession, trash};
 use crate::world::{World, command_failed};
 
 /// The silence after which another data center finishes the spool records of a dead node.
@@ -143,6 +143,9 @@ fn check_contests(world: &mut World) -> Verdict {
     for server in one_server_of_each_data_center(world).values() {
         world
             .call(server, async |server| contest::check(&server).await)?
+            .map_err(|error| command_failed(&error))??;
+        world
+            .call(server, async |server| succession::check(&server).await)?
             .map_err(|error| command_failed(&error))??;
     }
     Ok(())

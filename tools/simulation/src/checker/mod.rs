@@ -13,9 +13,12 @@ mod precedence;
 mod records;
 pub(crate) mod settings;
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
+
+use cassmail_mail::AccountId;
 
 use crate::process::ProcessId;
 use crate::work::{DOMAIN, MOVING_MAILBOX};
@@ -70,6 +73,8 @@ pub(crate) struct Acknowledgement {
 
 /// All that was promised in a run.
 pub(crate) struct Checker {
+    /// For each office of `work/succession.rs`, the account to which its forward was given.
+    pub(crate) forwards: BTreeMap<usize, AccountId>,
     pub(crate) disturbances: Disturbances,
     pub(crate) outages: Outages,
     pub(crate) mailboxes: MailboxLedger,
@@ -82,6 +87,7 @@ pub(crate) struct Checker {
 impl Checker {
     pub(crate) fn new(take_over_after: Duration) -> Self {
         Self {
+            forwards: BTreeMap::new(),
             disturbances: Disturbances::new(take_over_after),
             outages: Outages::default(),
             mailboxes: MailboxLedger::default(),

@@ -14,7 +14,7 @@ use cassmail_outbound::OutboundMode;
 use crate::cassandra::Layout;
 use crate::process::machine_name;
 use crate::random::Random;
-use crate::work::{Job, JobKind, contest, settings};
+use crate::work::{Job, JobKind, contest, settings, succession};
 pub(crate) use faults::{FaultKind, PlannedFault, RequestScope, Trigger};
 pub(crate) use growth::Growth;
 
@@ -132,6 +132,7 @@ impl Plan {
                 _ => {}
             }
             plan.add_contests(&mut random.fork());
+            plan.add_successions(&mut random.fork());
         }
         plan
     }
@@ -185,6 +186,31 @@ impl Plan {
                     self.jobs
                         .push(self.job(at, JobKind::Compete { group, number }, random));
                 }
+            }
+        }
+    }
+
+    /// Adds forwards to the runs with contests, each against a removal around the start of a fault.
+    fn add_successions(&mut self, random: &mut Random) {
+        use succession::Step::{CreateBoth, Forward, ReplaceColleague};
+        if !self.has_contests() || self.faults.is_empty() {
+            return;
+        }
+
+        for office in 0..succession::OFFICES {
+            let fault = self.faults[random.below(self.faults.len())]
+                .at
+                .min(self.duration);
+            let spread = Duration::from_millis(random.pick(&[50, 500, 20_000]));
+            let start = fault.saturating_sub(spread / 2);
+            for (at, step) in [
+                (random.up_to(start), CreateBoth),
+                (start + random.up_to(spread), Forward),
+                (start + random.up_to(spread), ReplaceColleague),
+            ] {
+                let kind = JobKind::Succession { office, step };
+                self.jobs
+                    .push(self.job(at.min(self.duration), kind, random));
             }
         }
     }

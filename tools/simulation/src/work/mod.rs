@@ -11,6 +11,7 @@ pub(crate) mod queue;
 pub(crate) mod records;
 pub(crate) mod scrub;
 pub(crate) mod settings;
+pub(crate) mod succession;
 pub(crate) mod trash;
 
 use std::sync::Arc;
@@ -61,6 +62,10 @@ pub(crate) enum JobKind {
         group: usize,
         number: usize,
     },
+    Succession {
+        office: usize,
+        step: succession::Step,
+    },
     ChangeSetting((settings::Subject, settings::Setting)),
     Scrub,
 }
@@ -98,6 +103,7 @@ impl Job {
             JobKind::QueueCommand => queue::change_an_entry(server, random).await,
             JobKind::PauseProvider => records::pause_a_provider(server).await,
             JobKind::ChangeAccount => accounts::change_an_account(server, random).await,
+            JobKind::Succession { office, step } => succession::take(server, office, step).await,
             JobKind::Compete { group, number } => {
                 contest::compete(server, group, number, random).await;
             }
