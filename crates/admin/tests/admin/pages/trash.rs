@@ -119,3 +119,60 @@ async fn a_restore_takes_at_most_half_of_the_free_disk() {
     *api.store_control.free_disk_bytes.lock() = Some(needed_bytes);
     assert_eq!(api.post(&path, &request).await.json()["restored"], 2);
 }
+
+#[tokio::test]
+async fn a_restore_by_date_first_gives_its_count_and_warns_of_a_full_mailbox() {
+    let (api, _) = with_trash().await;
+    api.put(
+        "/v1/accounts/bob%40here.example/quota",
+        &json!({ "messages": 2 }),
+    )
+    .await;
+    let mut browser = api.alice().await;
+
+    for (day, count) in [("2999-01-01", "0 messages"), ("1999-01-01", "2 messages")] {
+        let question = browser
+            .open(&format!("{MAILBOX}/trash/restore?from={day}"))
+            .await;
+        question.shows(&format!("will download {count}"));
+        if count == "2 messages" {
+            question.shows("the mailbox is full");
+        }
+        browser
+            .press(&question, "Restore all that", &[])
+            .await
+            .done();
+    }
+    browser.open(MAILBOX).await.shows("2 messages,");
+}
+
+#[tokio::test]
+async fn the_trash_is_counted_and_emptied_for_each_customer() {
+    let (api, _) = with_trash().await;
+    api.domain("shop.example").await;
+    for path in [
+        "accounts/bob%40here.example/overview",
+        "domains/here.example/usage",
+        "domains/here.example/figures?fresh=true",
+    ] {
+        assert_eq!(
+            api.get(&format!("/v1/{path}")).await.json()["trash"]["messages"],
+            2,
+            "{path}"
+        );
+    }
+
+    api.script.set_health(Some(Health::Full));
+    api.alice()
+        .await
+        .open("/")
+        .await
+        .shows("trash empty --domain here.example");
+
+    for (domain, messages) in [("shop.example", 0), ("here.example", 2)] {
+        let emptied = api
+            .post("/v1/trash/empty", &json!({ "domain": domain }))
+            .await;
+        assert_eq!(emptied.json()["messages"], messages);
+    }
+}

@@ -181,3 +181,72 @@ fn the_password_of_the_service_changes_in_either_order_without_a_lockout() {
     site.write("ldap-password", "Eight-dry-hills");
     assert_login(&server, BOB, PASSWORD, ACCEPTED);
 }
+
+#[test]
+fn a_leaver_opens_nothing_whenever_and_however_the_successor_gets_the_address() {
+    let Some(site) = Site::with("samba") else {
+        return;
+    };
+
+    let samba = site.samba();
+    let server = site.cassmail(
+        samba.address,
+        &table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN),
+    );
+    import(&server);
+
+    let successor_password = "Nine-calm-lakes";
+    for (name, address, early_step, last_step) in [
+        (
+            "ann",
+            ANN,
+            "account password @ --ldap",
+            "account password @ --ldap",
+        ),
+        ("bob", BOB, "account remove @", "account add @ --ldap"),
+        (
+            "carol",
+            CAROL,
+            "session end @",
+            "account password @ --local --password-stdin",
+        ),
+    ] {
+        let administer = |line: &str| {
+            server.administer(
+                &line.replace('@', address).split(' ').collect::<Vec<_>>(),
+                successor_password,
+            );
+        };
+        let phone_password = app_password(&server, address);
+        assert_login(&server, address, &phone_password, ACCEPTED);
+
+        administer(early_step);
+        samba.user(&["disable", name]);
+        samba.user(&[
+            "rename",
+            name,
+            "--mail-address",
+            &format!("former.{address}"),
+        ]);
+        samba.user(&[
+            "create",
+            &format!("{name}2"),
+            successor_password,
+            "--mail-address",
+            address,
+        ]);
+        assert_login(
+            &server,
+            address,
+            &phone_password,
+            if address == BOB { REFUSED } else { DEFERRED },
+        );
+
+        administer(last_step);
+        assert_login(&server, address, successor_password, ACCEPTED);
+        for password in [PASSWORD, &phone_password] {
+            assert_login(&server, address, password, REFUSED);
+        }
+        server.command(&["ban", "lift", "127.0.0.1"], "");
+    }
+}
