@@ -5,6 +5,7 @@ use clap::{Subcommand, ValueEnum};
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub(crate) enum NodeCommand {
     /// List nodes: ID, data center, state, time of the last heartbeat
+    #[command(hide = true)]
     List {
         /// Print JSON
         #[arg(long)]
@@ -64,6 +65,7 @@ pub(crate) enum CertificateCommand {
         name: String,
     },
     /// Reload configuration and certificates, as SIGHUP does, and print what changed
+    #[command(hide = true)]
     Reload,
 }
 

@@ -266,7 +266,7 @@ impl ClientCertificates {
 fn report_failures(failures: &[Failure], metrics: &Metrics) -> Option<String> {
     let reasons: Vec<_> = failures.iter().map(Failure::reason).collect();
     let error =
-        (!reasons.is_empty()).then(|| reasons.join("; ") + "; then: cassmail certificate reload");
+        (!reasons.is_empty()).then(|| reasons.join("; ") + "; then: cassmail config reload");
     metrics.failing_parts.set(PART, error.clone());
     error
 }
