@@ -61,3 +61,31 @@ async fn an_administrator_sends_copies_only_to_own_domains() {
         assert_eq!(answer.status, status, "{to}");
     }
 }
+
+#[tokio::test]
+async fn a_successor_is_told_of_aliases_and_gets_no_copies() {
+    let api = TestApi::with_accounts().await;
+    let carol = "/v1/accounts/carol%40here.example";
+    let alias = json!({ "address": "board@here.example", "targets": ["carol@here.example"] });
+    api.post("/v1/aliases", &alias).await;
+    api.post(BOBS, &json!({ "to": "carol@here.example" })).await;
+
+    let board = json!({ "kind": "alias", "address": "board@here.example" });
+    let copy = json!({ "kind": "copy", "address": "bob@here.example" });
+    assert_eq!(
+        api.get(&format!("{carol}/overview")).await.json()["sources"],
+        json!([board, copy])
+    );
+
+    let successor = json!({ "address": "carol@here.example", "password_hash": "*" });
+    api.delete(carol).await;
+    assert_eq!(api.get(BOBS).await.json(), json!([]));
+    assert_eq!(
+        api.post("/v1/accounts", &successor).await.json()["sources"],
+        json!([board])
+    );
+
+    api.delete(carol).await;
+    let imported = api.post("/v1/accounts/import", &json!([successor])).await;
+    assert_eq!(imported.json()[0]["sources"], json!([board]));
+}

@@ -195,3 +195,19 @@ async fn while_the_days_cannot_be_read_the_last_known_ones_apply() {
     assert!(remove_first(&node).await);
     assert_eq!(trashed(&node, BOB).await, 1);
 }
+
+#[tokio::test]
+async fn the_days_of_a_domain_replace_those_of_the_server() {
+    for (of_server, of_domain, expected) in [(14, Some(0), 0), (14, None, 1), (0, Some(3), 1)] {
+        let node = TestNode::build().await;
+        node.administration.set_trash_days(of_server).await.unwrap();
+        node.administration
+            .set_trash_days_of(address(BOB).domain(), of_domain)
+            .await
+            .unwrap();
+        node.deliver(&[BOB], "Subject: results\r\n\r\n").await;
+
+        assert!(remove_first(&node).await);
+        assert_eq!(trashed(&node, BOB).await, expected);
+    }
+}
