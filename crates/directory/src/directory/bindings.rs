@@ -11,7 +11,8 @@ impl Directory {
     pub async fn bind(&self, address: Address) -> StoreResult<Target> {
         let binding = match self.own_entry(&address).await? {
             Some(AddressEntry::Account { id, .. }) => Binding::Account(id),
-            Some(AddressEntry::Alias { .. } | AddressEntry::Removed { .. }) => Binding::Address,
+            Some(AddressEntry::Alias { .. }) => Binding::Address,
+            Some(AddressEntry::Removed { generation }) => Binding::SuccessorOf(generation),
             None => Binding::Open,
         };
         Ok(Target { address, binding })
@@ -38,17 +39,18 @@ impl Directory {
         Ok(profile)
     }
 
-    /// Whether the account of a target was removed. For an open binding, that shows only while the
+    /// Whether the account of a target was removed. Without its ID, that shows only while the
     /// address is free, so such targets are deleted before it is used again.
     pub(super) async fn has_ended(&self, target: &Target) -> StoreResult<bool> {
-        Ok(match target.binding {
-            Binding::Account(id) => self.store.look_up(id).await?.is_none(),
-            Binding::Address => false,
-            Binding::Open => self
-                .own_entry(&target.address)
-                .await?
-                .is_some_and(|entry| entry.is_vacated()),
-        })
+        let removed_before = match target.binding {
+            Binding::Account(id) => return Ok(self.store.look_up(id).await?.is_none()),
+            Binding::Address => return Ok(false),
+            Binding::Open => 0,
+            Binding::SuccessorOf(generation) => generation,
+        };
+
+        let entry = self.own_entry(&target.address).await?;
+        Ok(entry.is_some_and(|entry| entry.is_vacated() && entry.generation() > removed_before))
     }
 
     /// The entry of an address, or else of the address without its tag. The catch-all and the

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cassmail_service::administration::aliases::ForwardingChange;
+use cassmail_store::directory::{Deputy, Profile};
 
 use crate::node::{TestNode, address};
 use crate::remote::{BOB as BOB_LOGS_IN, is_stored, outbound_node, queued, submit};
@@ -85,5 +86,61 @@ async fn no_set_of_forwards_loses_or_doubles_a_message() {
                 "{choice}"
             );
         }
+    }
+}
+
+#[tokio::test]
+async fn a_forward_to_a_free_address_ends_with_its_next_account() {
+    let node = TestNode::build().await;
+    let [bob, carol] = ["bob@here.example", "carol@here.example"];
+    node.administration
+        .remove_account(&address(carol))
+        .await
+        .unwrap();
+    let change = ForwardingChange {
+        targets: Some(vec![address(carol)]),
+        keeps_copy: None,
+    };
+    node.administration
+        .set_forwarding(&address(bob), change)
+        .await
+        .unwrap();
+
+    for expected in [1, 0] {
+        node.add_account(carol).await;
+        node.deliver(&[bob], "Subject: results\r\n\r\n").await;
+        assert_eq!(node.maildrop(carol).await.len(), expected);
+        node.administration
+            .remove_account(&address(carol))
+            .await
+            .unwrap();
+    }
+}
+
+#[tokio::test]
+async fn what_an_older_version_gave_to_a_leaver_does_not_return_with_a_change_of_the_domain() {
+    let [bob, leaver] = ["bob@here.example", "carol@also.example"].map(address);
+    for is_renamed in [false, true] {
+        let node = TestNode::build().await;
+        let admin = &node.administration;
+        node.add_account("carol@also.example").await;
+        let id = node.directory.account_at(&bob).await.unwrap().unwrap();
+        let copies = Profile::DEPUTIES.add([&Deputy::new(leaver.clone(), None)]);
+        node.store.change_profile(id, copies).await.unwrap();
+        node.store.remove_account(leaver.clone()).await.unwrap();
+
+        if is_renamed {
+            admin
+                .rename_domain(leaver.domain(), bob.domain().clone())
+                .await
+                .unwrap();
+        } else {
+            admin.remove_domain(leaver.domain().clone()).await.unwrap();
+            admin
+                .add_domain_alias(leaver.domain().clone(), bob.domain())
+                .await
+                .unwrap();
+        }
+        assert_eq!(admin.deputies(&bob).await.unwrap(), []);
     }
 }

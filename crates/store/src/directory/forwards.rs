@@ -51,6 +51,8 @@ pub enum Binding {
     /// The holder of the address, until an account there is removed. For addresses that are not
     /// known here yet, and for all targets that versions before 0.5.0 have written.
     Open,
+    /// Like `Open`, for an address whose account of this generation was removed already.
+    SuccessorOf(u64),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -72,10 +74,11 @@ pub(crate) struct DeputyJson {
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "snake_case")]
 enum BindingJson {
     Account([u8; 16]),
     Address,
+    SuccessorOf(u64),
 }
 
 fn are_all_open(bindings: &[Option<BindingJson>]) -> bool {
@@ -165,6 +168,7 @@ impl Binding {
             Self::Account(id) => Some(BindingJson::Account(id.to_key())),
             Self::Address => Some(BindingJson::Address),
             Self::Open => None,
+            Self::SuccessorOf(generation) => Some(BindingJson::SuccessorOf(generation)),
         }
     }
 
@@ -172,6 +176,7 @@ impl Binding {
         match json {
             Some(BindingJson::Account(key)) => Self::Account(AccountId::from_key(key)),
             Some(BindingJson::Address) => Self::Address,
+            Some(BindingJson::SuccessorOf(generation)) => Self::SuccessorOf(generation),
             None => Self::Open,
         }
     }
@@ -187,6 +192,10 @@ mod tests {
         for (field, binding) in [
             ("", Binding::Open),
             (r#""bindings":["address"],"#, Binding::Address),
+            (
+                r#""bindings":[{"successor_of":2}],"#,
+                Binding::SuccessorOf(2),
+            ),
             (account, Binding::Account(AccountId::from_key([7; 16]))),
         ] {
             let text = format!(r#"{{"targets":["a@x.example"],{field}"keeps_copy":true}}"#);

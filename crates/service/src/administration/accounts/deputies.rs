@@ -86,6 +86,15 @@ impl Administration {
         let mut meant = self.present_deputies(profile.deputies.clone());
         meant.retain(|there| self.is_same(&there.address, deputy));
         if meant.is_empty() {
+            // Scripts end the copies of an account after its removal, which has ended them already.
+            if self
+                .directory
+                .entry(deputy)
+                .await?
+                .is_some_and(|(_, entry)| entry.is_vacated())
+            {
+                return Ok(());
+            }
             let deputy = deputy.clone();
             return Err(AdministrationError::NoSuchDeputy(deputy, profile.address));
         }

@@ -308,6 +308,10 @@ impl Administration {
     /// Removes an account with its mail.
     pub async fn remove_account(&self, address: &Address) -> AdminResult<()> {
         let removed = self.remove_account_at_once(address).await;
+        if removed.is_ok() {
+            self.tidy_up_after_removal(address).await;
+        }
+
         // Also after an error: this attempt, or the one just before it, may have had its effect.
         self.wait_for_other_nodes().await;
         removed

@@ -4,14 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cassmail_mail::Address;
+use cassmail_mail::{Address, Domain};
 use cassmail_store::directory::{Author, Profile};
 
 use super::reference_search::ReferenceSearch;
 use super::{Reference, ReferenceKind};
 use crate::administration::{AdminResult, Administration, AdministrationError};
 
-/// Maximum time of a search whose result is only shown, and what each address adds to it.
+/// Maximum time of a search that can be given up, and what each address adds to it.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 const SEARCH_TIME_PER_ADDRESS: Duration = Duration::from_millis(5);
 
@@ -89,7 +89,30 @@ impl Administration {
             .including_ended()
             .meaning(&address)
             .await?;
+        self.delete_ended_among(references).await
+    }
 
+    /// Deletes the forwards and copies to an account that was just removed, if that is quick. They
+    /// have ended anyway, but an older node could still hand them to a successor.
+    pub(crate) async fn tidy_up_after_removal(&self, address: &Address) {
+        tokio::select! {
+            biased;
+            _ = self.delete_ended_targets(address) => {}
+            () = self.clock.sleep(SEARCH_TIMEOUT) => {}
+        }
+    }
+
+    /// Call it before a domain is removed or renamed: its free addresses then mean something else.
+    pub(crate) async fn delete_ended_targets_in(&self, domain: &Domain) -> AdminResult<()> {
+        let references = ReferenceSearch::new(self)
+            .await?
+            .including_ended()
+            .in_domain(domain)
+            .await?;
+        self.delete_ended_among(references).await
+    }
+
+    async fn delete_ended_among(&self, references: Vec<Reference>) -> AdminResult<()> {
         for Reference { kind, holder, .. } in references {
             if let ReferenceKind::Forward | ReferenceKind::Copy = kind {
                 self.delete_ended_targets_of(holder).await?;
@@ -99,7 +122,6 @@ impl Administration {
     }
 
     async fn delete_ended_targets_of(&self, holder: Address) -> AdminResult<()> {
-        self.store.fetch_address(holder.clone()).await?;
         for _ in 0..MAX_ATTEMPTS {
             match self.try_to_delete_ended_targets(&holder).await {
                 Err(AdministrationError::ConcurrentChange(_)) => {}
@@ -116,6 +138,9 @@ impl Administration {
         if current == stored {
             return Ok(());
         }
+
+        // A target that another data center has removed must not come back.
+        self.store.fetch_address(holder.clone()).await?;
 
         let ended_deputies = stored
             .deputies

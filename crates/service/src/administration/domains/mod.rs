@@ -194,6 +194,8 @@ impl Administration {
         if let Some((address, _)) = left.into_iter().next() {
             return Err(AdministrationError::DomainInUse(name, address));
         }
+
+        self.delete_ended_targets_in(&name).await?;
         self.forget_rules(owner.clone()).await?;
         self.end_ownership(&name).await?;
         self.changed(self.store.remove_record::<DomainEntry>(&name).await)?;

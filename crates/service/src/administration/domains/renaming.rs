@@ -132,6 +132,12 @@ impl Administration {
             _ => Ok(()),
         };
         check_health()?;
+
+        self.delete_ended_targets_in(&old.name).await?;
+        for alias in self.domain_aliases(&old.name).await? {
+            self.delete_ended_targets_in(&alias.name).await?;
+        }
+
         let (new, mut conflicts) = self.new_domain(&old, to).await?;
         // The write of the domain may have reached this data center alone.
         check_health()?;

@@ -25,7 +25,12 @@ impl Hoster {
         match self.random.below(16) {
             0..=4 => self.pass_mail_on(&address, other).await,
             5 | 6 => self.add_app_password(address).await,
-            7 | 8 => {
+            7 => {
+                // As 0.4.0 does it, or a node that crashes right afterwards.
+                self.store.remove_account(address.clone()).await.unwrap();
+                self.accounts.remove(&address);
+            }
+            8 => {
                 self.admin().remove_account(&address).await.unwrap();
                 self.accounts.remove(&address);
             }
