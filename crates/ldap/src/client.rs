@@ -124,6 +124,8 @@ impl LdapClient {
 
         let user = match &users[..] {
             [] => return Ok(LdapAnswer::Refused("not found in LDAP")),
+            // The password of a leaver must not count toward a lockout of the successor.
+            [user] if !is_meant(user) => return Ok(LdapAnswer::OtherEntry),
             [user] => user,
             // A disabled entry counts, too: the mailbox and the app passwords may belong to a
             // person who has left.

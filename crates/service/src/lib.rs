@@ -69,7 +69,7 @@ pub use inbound::{
 pub use login::last_logins::LastLogins;
 pub use login::ldap::{
     LdapAnswer, LdapError, LdapFuture, LdapOptions, LdapQuery, LdapResult, LdapServer, LdapUser,
-    LdapUserState, WRONG_PASSWORD,
+    LdapUserState, OTHER_ENTRY, WRONG_PASSWORD,
 };
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{

@@ -98,9 +98,9 @@ pub struct LdapImportReport {
     /// New accounts to which other addresses lead.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<LdapImportNote>,
-    /// The number of existing accounts that accept only their own entry from now on.
-    #[serde(default)]
-    pub bound: u64,
+    /// Accounts that get the ID of the entry with their address, and keep their app passwords.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bound: Vec<String>,
     /// The number of accounts that any entry with their address can still open.
     #[serde(default)]
     pub unbound: u64,

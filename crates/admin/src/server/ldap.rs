@@ -3,8 +3,8 @@
 use axum::Json;
 use axum::http::StatusCode;
 use cassmail_mail::{Address, Domain, Secret};
-use cassmail_service::LdapAnswer;
 use cassmail_service::administration::accounts::{LdapImportOptions, LdapImportOutcome as Outcome};
+use cassmail_service::{LdapAnswer, OTHER_ENTRY};
 use cassmail_store::directory::DomainAccess;
 use futures_util::future::{join_all, try_join_all};
 
@@ -60,6 +60,7 @@ async fn check(api: Api, call: Call<(), Json<LdapQuestion>>) -> ApiResult<List<L
             Ok(LdapAnswer::Refused(reason) | LdapAnswer::Inactive(_, reason)) => {
                 answer.refused = Some(reason.to_owned());
             }
+            Ok(LdapAnswer::OtherEntry) => answer.refused = Some(OTHER_ENTRY.to_owned()),
             Err(error) => answer.failed = Some(error.to_string()),
         }
         answers.push(answer);
@@ -83,10 +84,15 @@ async fn import(
         .plan_ldap_import(&call.at, options)
         .await?;
     let mut report = LdapImportReport {
-        bound: plan.bindings.len() as u64,
+        bound: plan
+            .bindings
+            .iter()
+            .filter_map(|binding| Some(binding.newly_bound()?.to_string()))
+            .collect(),
         unbound: plan.unbound,
         ..LdapImportReport::default()
     };
+    report.bound.sort();
 
     if !call.input.check {
         for batch in plan.bindings.chunks(MAX_CONCURRENT_CHANGES) {

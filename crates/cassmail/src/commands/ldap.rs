@@ -119,10 +119,9 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
     for note in &report.notes {
         print::remark(format!("{} {}", note.address, note.reason));
     }
-    if report.bound > 0 {
+    for address in &report.bound {
         print::remark(format!(
-            "{} {would}bound to the present entry",
-            print::count(report.bound, "account", "accounts")
+            "{would}bound to its present entry, with its app passwords: {address}"
         ));
     }
     if report.unbound > 0 {

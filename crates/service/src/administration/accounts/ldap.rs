@@ -47,16 +47,11 @@ impl Administration {
             entry,
             password,
         };
-        let mut answers = directory.check_each(query).await;
-        for (_, answer) in &mut answers {
-            if matches!(answer, Ok(LdapAnswer::Found(user)) if !query.accepts(user)) {
-                *answer = Ok(LdapAnswer::Refused(OTHER_ENTRY));
-            }
-        }
+        let answers = directory.check_each(query).await;
         Ok(LdapCheck { answers, remark })
     }
 
-    /// Gives an account to the LDAP entry with its address, and ends its sessions. If it has
+    /// Gives an account to the LDAP entry with its address, and ends its sessions. If it may have
     /// belonged to another entry, its app passwords end, too.
     pub async fn use_ldap_password(&self, address: &Address) -> AdminResult<()> {
         let (id, profile, credentials) = self.convertible_account(address).await?;
@@ -66,6 +61,7 @@ impl Administration {
         let lookup = match directory.check(LdapQuery::of(&address)).await {
             Ok(LdapAnswer::Found(user) | LdapAnswer::Inactive(user, _)) => Ok(user),
             Ok(LdapAnswer::Refused(reason)) => Err(reason.to_owned()),
+            Ok(LdapAnswer::OtherEntry) => Err(OTHER_ENTRY.to_owned()),
             Err(error) => Err(error.to_string()),
         };
         let user = lookup
@@ -74,8 +70,8 @@ impl Administration {
         let former_entry = credentials
             .stored_ldap_entry()
             .or(credentials.ldap_entry.as_deref());
-        let app_passwords =
-            ending_app_passwords(former_entry.is_some() && former_entry != user.id.as_deref());
+        let was_in_ldap = credentials.uses_ldap() || former_entry.is_some();
+        let app_passwords = ending_app_passwords(was_in_ldap && former_entry != user.id.as_deref());
         let password = NewPassword::Hash(marker(user.id.as_deref()));
         self.replace_password((id, profile, credentials), password, app_passwords)
             .await?;
@@ -144,11 +140,10 @@ impl Administration {
             ..LdapQuery::of(address)
         };
         match directory.check(query).await {
-            Ok(LdapAnswer::Found(user)) => !query.accepts(&user),
-            Ok(LdapAnswer::Refused(_) | LdapAnswer::Inactive(..)) | Err(LdapError::Entry(_)) => {
-                true
+            Ok(LdapAnswer::Found(_)) | Err(LdapError::Server(_) | LdapError::Unanswered(_)) => {
+                false
             }
-            Err(LdapError::Server(_) | LdapError::Unanswered(_)) => false,
+            Ok(_) | Err(LdapError::Entry(_)) => true,
         }
     }
 

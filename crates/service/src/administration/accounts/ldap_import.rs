@@ -47,6 +47,13 @@ pub struct LdapBinding {
     entry: String,
 }
 
+impl LdapBinding {
+    /// The address of the account, if the binding gives it an ID that it did not have.
+    pub fn newly_bound(&self) -> Option<&Address> {
+        (self.stored_entry.as_ref() != Some(&self.entry)).then_some(&self.address)
+    }
+}
+
 /// What an import does with an address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LdapImportOutcome {
@@ -110,6 +117,9 @@ struct Inventory<'a> {
     holders: HashMap<&'a Address, Vec<&'a User>>,
     /// The IDs of all entries.
     entry_ids: HashSet<&'a str>,
+    /// Whether at least half of the stored IDs exist. The others are then those of leavers, not of
+    /// a former directory.
+    is_same_directory: bool,
 }
 
 impl<'a> Inventory<'a> {
@@ -127,8 +137,7 @@ impl<'a> Inventory<'a> {
     /// The entry to which an account with this stored ID belongs; none if that is not known.
     fn entry_of<'s>(&'s self, address: &Address, stored: Option<&'s str>) -> Option<&'s str> {
         match (stored, self.holders_of(address)) {
-            // Without a holder nobody logs in, so even the ID of a former directory stops no one.
-            (Some(id), holders) if holders.is_empty() || self.entry_ids.contains(id) => Some(id),
+            (Some(id), _) if self.is_same_directory || self.entry_ids.contains(id) => Some(id),
             (_, [only]) if stored.is_none() || self.options.is_new_directory => only.id.as_deref(),
             _ => None,
         }
@@ -178,7 +187,6 @@ impl<'a> Inventory<'a> {
         };
 
         match entry {
-            _ if outcome == Outcome::Converted => {}
             Some(_) if is_enforced && entry == stored => {}
             Some(entry) => plan.bindings.push(LdapBinding {
                 address: address.clone(),
@@ -230,6 +238,11 @@ impl Administration {
         for user in &users {
             inventory.add_user(user);
         }
+        let stored_ids = inventory.accounts_by_entry.keys();
+        let found_ids = stored_ids
+            .clone()
+            .filter(|id| inventory.entry_ids.contains(id.as_str()));
+        inventory.is_same_directory = 2 * found_ids.count() >= stored_ids.len();
 
         for (address, location) in &inventory.accounts {
             if let PasswordLocation::Ldap { entry, is_enforced } = location {

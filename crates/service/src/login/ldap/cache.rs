@@ -98,7 +98,7 @@ impl LoginCache {
     /// The cached result of a login; `None` if LDAP has to be asked.
     pub(super) fn lookup(&self, key: CacheKey, now: Moment) -> Option<Result<(), LoginFailure>> {
         // The last accepted password is not limited like a guess, wherever its owner is now, and
-        // works at once after an outage.
+        // works at once after an outage. If it was changed, Active Directory does not count it.
         if let Some(login) = self.last_accepted(key)
             && login.digest == key.digest
         {

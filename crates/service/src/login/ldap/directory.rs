@@ -182,7 +182,10 @@ impl LdapDirectory {
         server: &WatchedServer,
         query: LdapQuery<'_>,
     ) -> LdapResult<LdapAnswer> {
-        let answer = server.client.check(query).await;
+        let answer = match server.client.check(query).await {
+            Ok(LdapAnswer::Found(user)) if !query.accepts(&user) => Ok(LdapAnswer::OtherEntry),
+            answer => answer,
+        };
 
         let failure = match &answer {
             Err(LdapError::Server(reason) | LdapError::Unanswered(reason)) => Some(reason.clone()),

@@ -8,8 +8,8 @@ use cassmail_mail::{Address, Moment};
 use cassmail_telemetry::Metrics;
 use parking_lot::Mutex;
 
-/// Why such a login fails.
-pub(crate) const OTHER_ENTRY: &str = "another LDAP entry has this address now";
+/// Why a login fails if its account belongs to another entry.
+pub const OTHER_ENTRY: &str = "another LDAP entry has this address now";
 
 /// How long an account is reported after its last login. Another node may have solved it.
 const REPORT_TTL: Duration = Duration::from_mins(30);

@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 use cache::{CacheKey, LoginCache, MAX_GUESSES, RefusalReason};
 pub(crate) use directory::LdapDirectory;
 pub use directory::LdapOptions;
-use mismatches::OTHER_ENTRY;
+pub use mismatches::OTHER_ENTRY;
 pub use server::{
     LdapAnswer, LdapError, LdapFuture, LdapQuery, LdapResult, LdapServer, LdapUser, LdapUserState,
     WRONG_PASSWORD,
@@ -143,7 +143,7 @@ impl Ldap {
         let now = self.clock.now();
         let rules = directory.rules();
         self.with_cache(attempt.name, |cache| match answer {
-            Ok(LdapAnswer::Found(user)) if !query.accepts(&user) => {
+            Ok(LdapAnswer::OtherEntry) => {
                 cache.restore_guesses(previous_guesses);
                 cache.refuse(key, RefusalReason::OtherEntry, rules, now);
                 directory.mismatches.report(query.address, now);

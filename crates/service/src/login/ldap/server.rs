@@ -68,6 +68,8 @@ pub enum LdapAnswer {
     Refused(&'static str),
     /// This entry has the address, but may not log in, for this reason. No password was sent.
     Inactive(LdapUser, &'static str),
+    /// The address has gone to another entry than the one that is meant.
+    OtherEntry,
 }
 
 /// Why a request has failed. No error says whether the password is right.

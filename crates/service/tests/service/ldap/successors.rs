@@ -57,6 +57,14 @@ async fn a_move_to_a_new_directory_keeps_the_app_passwords() {
         converts: false,
         is_new_directory: true,
     };
+    // One new entry is no move.
+    assert!(
+        import_with(&clinic.node.administration, options)
+            .await
+            .ends_with("bob Failed")
+    );
+
+    clinic.put_user(super::ANN, "of the new ann");
     assert_eq!(
         import_with(&clinic.node.administration, options).await,
         "ann Unchanged, bob Unchanged"
@@ -93,9 +101,10 @@ async fn an_older_id_is_enforced_once_it_has_agreed_or_an_import_has_stored_it()
         ("{LDAP}657665", true, "later"),
         ("{LDAP}", false, "in"),
         ("{LDAP}", true, "later"),
-        // The ID of a former directory.
+        // The ID may be of a former directory.
         ("{LDAP}00", false, "in"),
-        ("{LDAP}00", true, "in"),
+        // The IDs of the other accounts show that it is that of a leaver.
+        ("{LDAP}00", true, "later"),
     ] {
         let clinic = with_older_account(marker).await;
         if imports {
