@@ -68,6 +68,8 @@ pub(crate) struct Server {
     pub(crate) outbound: Arc<Outbound>,
     /// Each connection holds a read lock, so that a shutdown can wait for all of them.
     pub(crate) connections: RwLock<()>,
+    /// Ends the connections of clients that are still open at the deadline of a shutdown.
+    cut_off: Notify,
 }
 
 /// The main task of a process.
@@ -88,6 +90,7 @@ pub(crate) async fn serve(launch: Arc<Launch>, progress: Arc<Progress>) {
         server
             .wait(SHUTDOWN_DEADLINE, server.connections.write())
             .await;
+        server.cut_off.notify_waiters();
         tasks.finish(async {}).await;
         server.wait(CLOSE_TIMEOUT, server.store.close()).await;
     }
@@ -122,6 +125,7 @@ impl Server {
             outbound: services.outbound.clone().expect("the store has a queue"),
             services,
             connections: RwLock::default(),
+            cut_off: Notify::new(),
         }
     }
 
@@ -144,6 +148,18 @@ impl Server {
             biased;
             _ = work => {}
             () = self.launch.clock.after(timeout) => {}
+        }
+    }
+
+    /// Runs the sessions of a client. As in `cassmail-net`, none outlasts the deadline of a
+    /// shutdown, so none meets the closed store.
+    pub(crate) async fn serve_client(&self, sessions: impl Future<Output = ()>) {
+        let cut_off = self.cut_off.notified();
+        let _open = self.connections.read().await;
+        tokio::select! {
+            biased;
+            () = cut_off => self.run().history.note("cuts off a client"),
+            () = sessions => {}
         }
     }
 

@@ -82,9 +82,12 @@ pub(crate) struct Job {
 }
 
 impl Job {
-    pub(crate) async fn perform(mut self, server: Arc<Server>) {
-        let (server, random) = (&*server, &mut self.random);
-        let _open = server.connections.read().await;
+    pub(crate) async fn perform(self, server: Arc<Server>) {
+        server.serve_client(Box::pin(self.sessions(&server))).await;
+    }
+
+    async fn sessions(mut self, server: &Server) {
+        let random = &mut self.random;
         let mailbox = random.pick(server.run().mailboxes());
         match self.kind {
             JobKind::Deliver => mail::deliver(server, random).await,
