@@ -94,7 +94,11 @@ fn a_removal_names_the_entries_that_a_later_account_would_inherit() {
     assert!(output(&server, "domain list").contains("ben@here.example (disabled)"));
     let removed = remarks(&server, "account remove ben@here.example");
     assert!(
-        removed.contains("a copy of ann@here.example still names ben@here.example"),
+        removed.contains("a copy of ann@here.example will no longer reach ben@here.example"),
+        "{removed}"
+    );
+    assert!(
+        removed.contains("postmaster@other.example still names ben@here.example"),
         "{removed}"
     );
     let expected = "here.example removed with 1 account and 0 aliases\nwarning: \
