@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cassmail_service::administration::accounts::AccountChange;
 use cassmail_service::administration::aliases::ForwardingChange;
 use cassmail_store::directory::{Deputy, Profile};
 
@@ -143,4 +144,43 @@ async fn what_an_older_version_gave_to_a_leaver_does_not_return_with_a_change_of
         }
         assert_eq!(admin.deputies(&bob).await.unwrap(), []);
     }
+}
+
+#[tokio::test]
+async fn a_forward_to_a_free_address_ends_with_its_next_account_also_under_a_new_name() {
+    let node = TestNode::build().await;
+    let admin = &node.administration;
+    let [bob, carol, renamed] =
+        ["bob@here.example", "carol@here.example", "c@here.example"].map(address);
+    admin.remove_account(&carol).await.unwrap();
+    let change = ForwardingChange {
+        targets: Some(vec![carol.clone()]),
+        keeps_copy: None,
+    };
+    admin.set_forwarding(&bob, change).await.unwrap();
+
+    node.add_account("carol@here.example").await;
+    admin.rename_account(&carol, &renamed).await.unwrap();
+    admin.remove_account(&renamed).await.unwrap();
+    node.add_account("c@here.example").await;
+
+    node.deliver(&["bob@here.example"], "Subject: results\r\n\r\n")
+        .await;
+    assert_eq!(node.maildrop("c@here.example").await.len(), 0);
+    assert_eq!(node.maildrop("bob@here.example").await.len(), 1);
+}
+
+#[tokio::test]
+async fn a_removal_of_several_accounts_leaves_no_copies_for_older_nodes() {
+    let node = TestNode::build().await;
+    let [bob, leaver] = ["bob@here.example", "carol@here.example"].map(address);
+    let id = node.directory.account_at(&bob).await.unwrap().unwrap();
+    let copies = Profile::DEPUTIES.add([&Deputy::new(leaver.clone(), None)]);
+    node.store.change_profile(id, copies).await.unwrap();
+
+    node.administration
+        .change_accounts(&[leaver], AccountChange::Remove)
+        .await;
+    let (stored, _) = node.store.account(id).await.unwrap().unwrap();
+    assert_eq!(stored.deputies, []);
 }

@@ -39,6 +39,7 @@ impl Administration {
             results.extend(join_all(changes).await);
         }
         if let AccountChange::Remove = change {
+            self.tidy_up_after_removal(addresses).await;
             self.wait_for_other_nodes().await;
         }
         results

@@ -309,7 +309,8 @@ impl Administration {
     pub async fn remove_account(&self, address: &Address) -> AdminResult<()> {
         let removed = self.remove_account_at_once(address).await;
         if removed.is_ok() {
-            self.tidy_up_after_removal(address).await;
+            self.tidy_up_after_removal(std::slice::from_ref(address))
+                .await;
         }
 
         // Also after an error: this attempt, or the one just before it, may have had its effect.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cassmail_directory::Resolution;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::StoreError;
-use cassmail_store::directory::{AddressEntry, DomainEntry, Forwarding, Profile};
+use cassmail_store::directory::{AddressEntry, Binding, DomainEntry, Forwarding, Profile};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::reference_search::ReferenceSearch;
@@ -179,11 +179,6 @@ impl Administration {
             target: old,
             ..
         } = reference;
-        let replace = |target: &mut Address| {
-            if target == old {
-                target.clone_from(new);
-            }
-        };
         if let ReferenceKind::CatchAll | ReferenceKind::Postmaster = kind {
             let entry = self.served(holder.domain()).await?;
             let moved = |target: Option<&Address>| (target == Some(old)).then(|| Some(new.clone()));
@@ -201,34 +196,53 @@ impl Administration {
                     .and(AddressEntry::TARGETS.add((!is_there).then_some(new)));
                 self.change_stored_alias(holder, change).await
             }
-            Some(AddressEntry::Account { .. }) => {
-                let (id, profile, _) = self.account(holder).await?;
-                let mut forwarding = profile.forwarding.clone();
-                forwarding.take_if(|forwarding| {
-                    forwarding
-                        .targets
-                        .iter()
-                        .all(|target| target.address != *old)
-                });
-                forwarding
-                    .iter_mut()
-                    .flat_map(|forwarding| &mut forwarding.targets)
-                    .map(|target| &mut target.address)
-                    .for_each(replace);
-                let deputy = profile.deputies.iter().find(|it| it.address == *old);
-                let mut renamed = deputy.cloned();
-                renamed
-                    .iter_mut()
-                    .map(|it| &mut it.address)
-                    .for_each(replace);
-                let change = Profile::FORWARDING
-                    .set_if_given(forwarding.map(Some))
-                    .and(Profile::DEPUTIES.remove(deputy))
-                    .and(Profile::DEPUTIES.add(&renamed));
-                self.change_profile(id, &profile, change).await
-            }
+            Some(AddressEntry::Account { .. }) => self.replace_in_account(holder, old, new).await,
             _ => Ok(()),
         }
+    }
+
+    /// Changes the forward and the copies of one account.
+    async fn replace_in_account(
+        &self,
+        holder: &Address,
+        old: &Address,
+        new: &Address,
+    ) -> AdminResult<()> {
+        let (id, profile, _) = self.account(holder).await?;
+        let new = self.directory.bind(new.clone()).await?;
+        let rename = |address: &mut Address, binding: &mut Binding| {
+            address.clone_from(&new.address);
+            // Each address counts its own generations.
+            if let Binding::SuccessorOf(_) = binding {
+                *binding = new.binding;
+            }
+        };
+
+        let mut forwarding = profile.forwarding.clone();
+        for target in forwarding
+            .iter_mut()
+            .flat_map(|forwarding| &mut forwarding.targets)
+        {
+            if target.address == *old {
+                rename(&mut target.address, &mut target.binding);
+            }
+        }
+        let forwarding = (forwarding != profile.forwarding).then_some(forwarding);
+
+        let deputy = profile
+            .deputies
+            .iter()
+            .find(|deputy| deputy.address == *old);
+        let mut renamed = deputy.cloned();
+        if let Some(renamed) = &mut renamed {
+            rename(&mut renamed.address, &mut renamed.binding);
+        }
+
+        let change = Profile::FORWARDING
+            .set_if_given(forwarding)
+            .and(Profile::DEPUTIES.remove(deputy))
+            .and(Profile::DEPUTIES.add(&renamed));
+        self.change_profile(id, &profile, change).await
     }
 
     /// The canonical address that a target means. `hosted` is a domain that is known to be no

@@ -2,6 +2,7 @@
 //! names the address is reported.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain};
@@ -28,12 +29,10 @@ impl Administration {
             .iter()
             .map(|address| self.directory.canonical(address))
             .collect();
-        let timeout = SEARCH_TIMEOUT
-            + SEARCH_TIME_PER_ADDRESS * u32::try_from(addresses.len()).unwrap_or(u32::MAX);
         let references = tokio::select! {
             biased;
             found = self.references_to_any(addresses.iter().cloned().collect()) => found.ok(),
-            () = self.clock.sleep(timeout) => None,
+            () = self.clock.sleep(search_timeout(&addresses)) => None,
         };
         let Some(references) = references else {
             return vec![None; addresses.len()];
@@ -83,22 +82,29 @@ impl Administration {
     /// Deletes the forwards and copies that were given to a former account of a free address.
     /// Those without its ID would otherwise reach the successor, and on older nodes all would.
     pub(crate) async fn delete_ended_targets(&self, address: &Address) -> AdminResult<()> {
-        let address = BTreeSet::from([self.directory.canonical(address)]);
+        self.delete_ended_targets_at(slice::from_ref(address)).await
+    }
+
+    async fn delete_ended_targets_at(&self, addresses: &[Address]) -> AdminResult<()> {
+        let addresses = addresses
+            .iter()
+            .map(|address| self.directory.canonical(address))
+            .collect();
         let references = ReferenceSearch::new(self)
             .await?
             .including_ended()
-            .meaning(&address)
+            .meaning(&addresses)
             .await?;
         self.delete_ended_among(references).await
     }
 
-    /// Deletes the forwards and copies to an account that was just removed, if that is quick. They
+    /// Deletes the forwards and copies to accounts that were just removed, if that is quick. They
     /// have ended anyway, but an older node could still hand them to a successor.
-    pub(crate) async fn tidy_up_after_removal(&self, address: &Address) {
+    pub(crate) async fn tidy_up_after_removal(&self, addresses: &[Address]) {
         tokio::select! {
             biased;
-            _ = self.delete_ended_targets(address) => {}
-            () = self.clock.sleep(SEARCH_TIMEOUT) => {}
+            _ = self.delete_ended_targets_at(addresses) => {}
+            () = self.clock.sleep(search_timeout(addresses)) => {}
         }
     }
 
@@ -155,4 +161,8 @@ impl Administration {
             .only_if_unchanged(&stored);
         self.change_profile(id, &stored, change).await
     }
+}
+
+fn search_timeout(addresses: &[Address]) -> Duration {
+    SEARCH_TIMEOUT + SEARCH_TIME_PER_ADDRESS * u32::try_from(addresses.len()).unwrap_or(u32::MAX)
 }
