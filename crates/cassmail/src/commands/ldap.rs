@@ -126,7 +126,8 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
     }
     if report.unbound > 0 {
         print::remark(format!(
-            "accounts that any entry with their address can open: {}",
+            "accounts that any entry with their address can open: {}; if none has changed hands, \
+             bind them with --new-directory",
             report.unbound
         ));
     }

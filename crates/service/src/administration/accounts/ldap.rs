@@ -71,7 +71,8 @@ impl Administration {
             .stored_ldap_entry()
             .or(credentials.ldap_entry.as_deref());
         let was_in_ldap = credentials.uses_ldap() || former_entry.is_some();
-        let app_passwords = ending_app_passwords(was_in_ldap && former_entry != user.id.as_deref());
+        let is_same_entry = former_entry.is_some() && former_entry == user.id.as_deref();
+        let app_passwords = ending_app_passwords(was_in_ldap && !is_same_entry);
         let password = NewPassword::Hash(marker(user.id.as_deref()));
         self.replace_password((id, profile, credentials), password, app_passwords)
             .await?;

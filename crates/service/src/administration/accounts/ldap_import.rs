@@ -80,10 +80,14 @@ use LdapImportOutcome as Outcome;
 /// Where the password of an existing account is checked.
 enum PasswordLocation {
     Local,
-    Ldap {
-        entry: Option<String>,
-        is_enforced: bool,
-    },
+    Ldap(LdapAccount),
+}
+
+/// An existing account with a password in LDAP.
+struct LdapAccount {
+    entry: Option<String>,
+    is_enforced: bool,
+    has_app_passwords: bool,
 }
 
 impl PasswordLocation {
@@ -91,10 +95,11 @@ impl PasswordLocation {
         if !credentials.uses_ldap() {
             return Self::Local;
         }
-        Self::Ldap {
+        Self::Ldap(LdapAccount {
             entry: credentials.stored_ldap_entry().map(str::to_owned),
             is_enforced: credentials.enforced_ldap_entry().is_some(),
-        }
+            has_app_passwords: !credentials.app_passwords.is_empty(),
+        })
     }
 }
 
@@ -117,9 +122,8 @@ struct Inventory<'a> {
     holders: HashMap<&'a Address, Vec<&'a User>>,
     /// The IDs of all entries.
     entry_ids: HashSet<&'a str>,
-    /// Whether at least half of the stored IDs exist. The others are then those of leavers, not of
-    /// a former directory.
-    is_same_directory: bool,
+    /// Whether IDs that are gone are those of a former directory, not of leavers.
+    has_moved: bool,
 }
 
 impl<'a> Inventory<'a> {
@@ -134,11 +138,25 @@ impl<'a> Inventory<'a> {
         self.holders.get(address).map_or(&[], Vec::as_slice)
     }
 
-    /// The entry to which an account with this stored ID belongs; none if that is not known.
-    fn entry_of<'s>(&'s self, address: &Address, stored: Option<&'s str>) -> Option<&'s str> {
-        match (stored, self.holders_of(address)) {
-            (Some(id), _) if self.is_same_directory || self.entry_ids.contains(id) => Some(id),
-            (_, [only]) if stored.is_none() || self.options.is_new_directory => only.id.as_deref(),
+    /// Whether just one address has a new entry, while other accounts still have theirs.
+    fn has_single_successor(&self) -> bool {
+        let (found, replaced): (Vec<_>, Vec<_>) = self
+            .accounts_by_entry
+            .iter()
+            .filter(|(_, address)| !self.holders_of(address).is_empty())
+            .partition(|(id, _)| self.entry_ids.contains(id.as_str()));
+        replaced.len() == 1 && !found.is_empty()
+    }
+
+    /// The entry to which an account belongs; none if only an administrator can know that.
+    fn entry_of<'s>(&'s self, address: &Address, account: &'s LdapAccount) -> Option<&'s str> {
+        // Without an ID, nothing shows whether its app passwords are those of a leaver.
+        let may_adopt =
+            !account.has_app_passwords || self.options.converts || self.options.is_new_directory;
+        match (account.entry.as_deref(), self.holders_of(address)) {
+            (Some(id), holders) if holders.is_empty() || self.entry_ids.contains(id) => Some(id),
+            (Some(_), [only]) if self.has_moved => only.id.as_deref(),
+            (None, [only]) if may_adopt => only.id.as_deref(),
             _ => None,
         }
     }
@@ -168,11 +186,12 @@ impl<'a> Inventory<'a> {
     fn plan_ldap_account(
         &self,
         address: &Address,
-        stored: Option<&str>,
-        is_enforced: bool,
+        account: &LdapAccount,
         plan: &mut LdapImportPlan,
     ) {
-        let entry = self.entry_of(address, stored);
+        let stored = account.entry.as_deref();
+        let is_enforced = account.is_enforced;
+        let entry = self.entry_of(address, account);
         let has_ids = self
             .holders_of(address)
             .iter()
@@ -238,15 +257,11 @@ impl Administration {
         for user in &users {
             inventory.add_user(user);
         }
-        let stored_ids = inventory.accounts_by_entry.keys();
-        let found_ids = stored_ids
-            .clone()
-            .filter(|id| inventory.entry_ids.contains(id.as_str()));
-        inventory.is_same_directory = 2 * found_ids.count() >= stored_ids.len();
+        inventory.has_moved = options.is_new_directory && !inventory.has_single_successor();
 
         for (address, location) in &inventory.accounts {
-            if let PasswordLocation::Ldap { entry, is_enforced } = location {
-                inventory.plan_ldap_account(address, entry.as_deref(), *is_enforced, &mut plan);
+            if let PasswordLocation::Ldap(account) = location {
+                inventory.plan_ldap_account(address, account, &mut plan);
             } else if let Some(outcome) = self.plan_local_account(address, &inventory).await? {
                 plan.outcomes.push((address.to_string(), outcome));
             }
@@ -330,9 +345,8 @@ impl Administration {
 
         let mut inventory = Inventory::default();
         for (address, location) in accounts.into_iter().flatten() {
-            if let PasswordLocation::Ldap {
-                entry: Some(id), ..
-            } = &location
+            if let PasswordLocation::Ldap(account) = &location
+                && let Some(id) = &account.entry
             {
                 inventory
                     .accounts_by_entry
@@ -376,8 +390,8 @@ impl Administration {
             user.addresses
                 .iter()
                 .find(|address| match inventory.accounts.get(address) {
-                    Some(PasswordLocation::Ldap { entry, .. }) => {
-                        is_unshared(address) || *entry == user.id
+                    Some(PasswordLocation::Ldap(account)) => {
+                        is_unshared(address) || account.entry == user.id
                     }
                     Some(PasswordLocation::Local) => {
                         inventory.options.converts && is_unshared(address)

@@ -1,7 +1,7 @@
 //! An account belongs to an entry, not to whoever has its address in the directory.
 
 use cassmail_mail::Secret;
-use cassmail_service::administration::accounts::LdapImportOptions;
+use cassmail_service::administration::accounts::{LdapImportOptions, NewPassword};
 use cassmail_store::NewAccount;
 use cassmail_store::directory::{Credentials, LoginService};
 
@@ -103,8 +103,7 @@ async fn an_older_id_is_enforced_once_it_has_agreed_or_an_import_has_stored_it()
         ("{LDAP}", true, "later"),
         // The ID may be of a former directory.
         ("{LDAP}00", false, "in"),
-        // The IDs of the other accounts show that it is that of a leaver.
-        ("{LDAP}00", true, "later"),
+        ("{LDAP}00", true, "in"),
     ] {
         let clinic = with_older_account(marker).await;
         if imports {
@@ -121,4 +120,63 @@ async fn an_older_id_is_enforced_once_it_has_agreed_or_an_import_has_stored_it()
             "{marker} {imports}"
         );
     }
+}
+
+#[tokio::test]
+async fn an_import_keeps_the_id_of_a_leaver_whose_address_is_still_free() {
+    let clinic = Clinic::build().await;
+    let credentials = Credentials::of_hash("{LDAP}00");
+    let account = NewAccount::new(
+        address(EVE),
+        credentials,
+        cassmail_mail::UnixTime::default(),
+    );
+    clinic.node.store.create_account(account).await.unwrap();
+    for user in [super::ANN, BOB] {
+        clinic
+            .node
+            .administration
+            .remove_account(&address(user))
+            .await
+            .unwrap();
+    }
+    import(&clinic.node.administration, false).await;
+
+    clinic.put_user(EVE, "of her successor");
+    assert_eq!(clinic.log_in(EVE, "of her successor").await, "later");
+}
+
+#[tokio::test]
+async fn a_move_to_a_new_directory_is_completed_after_half_of_the_accounts() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    clinic.put_user(EVE, "of eve");
+    clinic.put_user("fay@here.example", "of fay");
+    import(admin, false).await;
+    clinic.put_user(super::ANN, "of the new ann");
+    clinic.put_user(BOB, "of the new bob");
+
+    let options = LdapImportOptions {
+        converts: false,
+        is_new_directory: true,
+    };
+    import_with(admin, options).await;
+    assert_eq!(clinic.log_in(BOB, "of the new bob").await, "in");
+}
+
+#[tokio::test]
+async fn an_import_before_the_confirmation_does_not_save_the_app_passwords_of_a_leaver() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    admin.remove_account(&address(BOB)).await.unwrap();
+    admin
+        .add_account(&address(BOB), NewPassword::Hash("{LDAP}".to_owned()))
+        .await
+        .unwrap();
+    let phone = clinic.app_password(LoginService::Pop3).await;
+
+    clinic.put_user(BOB, "of his successor");
+    import(admin, false).await;
+    admin.use_ldap_password(&address(BOB)).await.unwrap();
+    assert_eq!(clinic.log_in(BOB, &phone).await, "wrong");
 }
