@@ -62,7 +62,10 @@ pub async fn confirm_replicas(
 
     // Other tools restore in place, without `init`. A loss can be accepted while nodes are down.
     if evidence == RepairEvidence::Operator {
-        schema::void_address_marks(&session, options, Some(Consistency::One)).await?;
+        let void_marks = |level| schema::void_address_marks(&session, options, Some(level));
+        if void_marks(Consistency::EachQuorum).await.is_err() {
+            void_marks(Consistency::One).await?;
+        }
     }
 
     // Servers may know of changes that they could not store. Only a new record overrules those.
