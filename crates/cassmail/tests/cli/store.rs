@@ -1,5 +1,7 @@
 //! `store`: maintenance of a whole store.
 
+use std::process::Command;
+
 use crate::directory::{ALONE, IN_MEMORY, SERVED};
 use crate::run::run;
 
@@ -25,6 +27,43 @@ fn a_backup_can_be_opened_as_a_store() {
         let error = again.error(1);
         assert!(error.contains(backup), "{error}");
         server.run(&["store", "check"]).done();
+    }
+}
+
+#[test]
+fn an_erasure_leaves_removed_mail_only_in_the_backup_that_it_names() {
+    for target in [SERVED, ALONE] {
+        let server = target.furnished();
+        let paths = ["Maildir", "backup", "data"].map(|name| server.path(name));
+        let [maildir, backup, data] = paths.each_ref().map(|path| path.to_str().unwrap());
+        for part in ["cur", "new"] {
+            std::fs::create_dir_all(format!("{maildir}/{part}")).unwrap();
+        }
+        std::fs::write(format!("{maildir}/new/1"), "Subject: diagnosis\n\n").unwrap();
+        server
+            .run(&[
+                "mailbox",
+                "import",
+                "bob@here.example",
+                "--maildir",
+                maildir,
+            ])
+            .done();
+        server.run(&["store", "backup", backup]).done();
+        server
+            .run(&["account", "remove", "bob@here.example"])
+            .done();
+
+        let erased = server.run(&["store", "erase"]);
+        assert!(erased.done().contains(backup), "{erased:?}");
+        let search = |folder| {
+            Command::new("grep")
+                .args(["-rq", "diagnosis", folder])
+                .status()
+                .unwrap()
+                .code()
+        };
+        assert_eq!([backup, data].map(search), [Some(0), Some(1)]);
     }
 }
 
