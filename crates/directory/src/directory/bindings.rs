@@ -2,9 +2,9 @@
 
 use cassmail_mail::Address;
 use cassmail_store::StoreResult;
-use cassmail_store::directory::{AddressEntry, Binding, Profile, Target};
+use cassmail_store::directory::{AddressEntry, Binding, Deputy, Profile, Target};
 
-use super::Directory;
+use super::{Directory, MAX_ALIAS_DEPTH};
 
 impl Directory {
     /// The target of a new forward or copy.
@@ -21,7 +21,7 @@ impl Directory {
     /// A profile without the forwards and copies whose accounts were removed.
     pub async fn without_ended_targets(&self, mut profile: Profile) -> StoreResult<Profile> {
         for deputy in std::mem::take(&mut profile.deputies) {
-            if !self.has_ended(&deputy.target()).await? {
+            if !self.has_ended(&deputy.target()).await? && !self.has_left_alias(&deputy).await? {
                 profile.deputies.push(deputy);
             }
         }
@@ -51,6 +51,28 @@ impl Directory {
 
         let entry = self.own_entry(&target.address).await?;
         Ok(entry.is_some_and(|entry| entry.is_vacated() && entry.generation() > removed_before))
+    }
+
+    /// Whether a deputy is named by an alias of one account, and that was removed. A deputy is a
+    /// person under each name, so such copies end like those without an ID.
+    pub(super) async fn has_left_alias(&self, deputy: &Deputy) -> StoreResult<bool> {
+        Ok(matches!(deputy.binding, Binding::Address | Binding::Open)
+            && self.means_removed_account(&deputy.address).await?)
+    }
+
+    /// Whether an address is that of a removed account, or an alias of nothing else.
+    pub async fn means_removed_account(&self, address: &Address) -> StoreResult<bool> {
+        let mut address = address.clone();
+        for _depth in 0..=MAX_ALIAS_DEPTH {
+            match self.own_entry(&address).await? {
+                Some(AddressEntry::Alias { targets, .. }) => match targets.as_slice() {
+                    [only] => address = only.clone(),
+                    _ => break,
+                },
+                entry => return Ok(entry.is_some_and(|entry| entry.is_vacated())),
+            }
+        }
+        Ok(false)
     }
 
     /// The entry of an address, or else of the address without its tag. The catch-all and the

@@ -169,9 +169,14 @@ impl<'a> Expansion<'a> {
     /// Adds the deputies that get copies now. Their own deputies and forwards get none.
     async fn add_deputies(&mut self) -> StoreResult<()> {
         let now = self.directory.clock.wall();
-        let deputies = std::mem::take(&mut self.deputies).into_iter();
-        let present = deputies.filter(|deputy| deputy.until.is_none_or(|until| until > now));
-        let targets = present.map(|deputy| deputy.target()).collect();
+        let mut targets = Vec::new();
+        for deputy in std::mem::take(&mut self.deputies) {
+            let is_present = deputy.until.is_none_or(|until| until > now);
+            if is_present && !self.directory.has_left_alias(&deputy).await? {
+                targets.push(deputy.target());
+            }
+        }
+
         for id in self.follow(targets).await?.accounts {
             if self.has_receiver(id) {
                 continue;

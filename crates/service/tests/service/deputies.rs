@@ -184,3 +184,40 @@ async fn the_trace_tells_copies_from_other_mail() {
     let recipient = &accepted.recipients[0];
     assert_eq!((recipient.accounts.len(), recipient.copies.len()), (1, 1));
 }
+
+#[tokio::test]
+async fn copies_for_the_alias_of_one_account_end_with_that_account() {
+    let node = TestNode::build().await;
+    let admin = &node.administration;
+    let nickname = "c@here.example";
+    admin
+        .add_alias(&address(nickname), vec![address(CAROL)])
+        .await
+        .unwrap();
+    add(&node, BOB, nickname, None).await.unwrap();
+    node.deliver(&[BOB], MESSAGE).await;
+    assert_eq!(counts(&node).await, [1, 1]);
+
+    admin.remove_account(&address(CAROL)).await.unwrap();
+    node.add_account(CAROL).await;
+    node.deliver(&[BOB], MESSAGE).await;
+    assert_eq!(counts(&node).await, [2, 0]);
+}
+
+#[tokio::test]
+async fn copies_for_an_alias_follow_its_target() {
+    let node = TestNode::build().await;
+    let admin = &node.administration;
+    let rota = address("rota@here.example");
+    node.add_account("eve@here.example").await;
+    admin
+        .add_alias(&rota, vec![address("eve@here.example")])
+        .await
+        .unwrap();
+    add(&node, BOB, "rota@here.example", None).await.unwrap();
+
+    admin.remove_alias(&rota).await.unwrap();
+    admin.add_alias(&rota, vec![address(CAROL)]).await.unwrap();
+    node.deliver(&[BOB], MESSAGE).await;
+    assert_eq!(counts(&node).await, [1, 1]);
+}

@@ -87,12 +87,7 @@ impl Administration {
         meant.retain(|there| self.is_same(&there.address, deputy));
         if meant.is_empty() {
             // Scripts end the copies of an account after its removal, which has ended them already.
-            if self
-                .directory
-                .entry(deputy)
-                .await?
-                .is_some_and(|(_, entry)| entry.is_vacated())
-            {
+            if self.directory.means_removed_account(deputy).await? {
                 return Ok(());
             }
             let deputy = deputy.clone();

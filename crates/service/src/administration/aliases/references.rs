@@ -112,12 +112,19 @@ impl Administration {
     /// are only searched in their own domains, since each account has to be read for them.
     pub(super) async fn references_to_any(
         &self,
+        addresses: BTreeSet<Address>,
+    ) -> AdminResult<Vec<Reference>> {
+        let search = ReferenceSearch::new(self)
+            .await?
+            .scanning_accounts_of(addresses.iter().map(Address::domain));
+        self.search_through_aliases(search, addresses).await
+    }
+
+    pub(super) async fn search_through_aliases(
+        &self,
+        mut search: ReferenceSearch<'_>,
         mut level: BTreeSet<Address>,
     ) -> AdminResult<Vec<Reference>> {
-        let mut search = ReferenceSearch::new(self)
-            .await?
-            .scanning_accounts_of(level.iter().map(Address::domain));
-
         let mut found = Vec::new();
         let mut seen = level.clone();
         while !level.is_empty() {

@@ -90,11 +90,8 @@ impl Administration {
             .iter()
             .map(|address| self.directory.canonical(address))
             .collect();
-        let references = ReferenceSearch::new(self)
-            .await?
-            .including_ended()
-            .meaning(&addresses)
-            .await?;
+        let search = ReferenceSearch::new(self).await?.including_ended();
+        let references = self.search_through_aliases(search, addresses).await?;
         self.delete_ended_among(references).await
     }
 
