@@ -229,3 +229,26 @@ fn a_new_password_closes_a_silent_session_and_names_app_passwords_and_the_forwar
     assert_eq!(session.read_to_end(&mut Vec::new()).unwrap(), 0);
     server.log_with("revoked");
 }
+
+#[test]
+fn a_forward_through_an_alias_is_named_at_the_removal_and_to_the_next_holder() {
+    let server = clinic();
+    output(
+        &server,
+        "alias add board@here.example ben+board@here.example",
+    );
+    output(
+        &server,
+        "account forward ann@here.example board@here.example",
+    );
+
+    let removed = remarks(&server, "account remove ben@here.example");
+    assert!(
+        removed.contains("a forward of ann@here.example still names board@"),
+        "{removed}"
+    );
+    assert!(!removed.contains("will no longer reach"), "{removed}");
+
+    let renamed = remarks(&server, "account rename ann@here.example ben@here.example");
+    assert!(renamed.contains("board@here.example (alias)"), "{renamed}");
+}

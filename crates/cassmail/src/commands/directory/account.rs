@@ -238,12 +238,16 @@ async fn set_password(
 }
 
 async fn rename_account(client: &Client, old: &str, new: String) -> Outcome {
+    let sources = warnings::sources_of(client, &new).await;
     let renaming = Json(Renaming { to: new });
     let account = call(client, &accounts::RENAME, [old], &renaming).await?;
 
     print::remark(format!(
         "{old} still receives mail, and mail programs can still log in with it"
     ));
+    if let Some(remark) = sources.remark() {
+        print::remark(format!("{} {remark}", account.address));
+    }
     if account.ldap {
         print::remark(format!(
             "warning: logins need the new address in LDAP; try: cassmail ldap check {}",

@@ -4,7 +4,7 @@
 //! these calls.
 
 use cassmail_admin::Client;
-use cassmail_admin::api::addresses::{self, DeliveryInfo, ReferenceInfo};
+use cassmail_admin::api::addresses::{self, DeliveryInfo, ReferenceInfo, SourceInfo, SourcesInfo};
 use cassmail_admin::api::{Endpoint, List, PathVariable};
 use cassmail_server::print;
 
@@ -16,7 +16,7 @@ const MAX_WARNINGS: usize = 10;
 pub(super) async fn of_delivery(client: &Client, address: &str, name: &str) {
     if let Some(domain) = address.strip_prefix("*@") {
         warn(&[format!(
-            "* is no wildcard; set a catch-all: cassmail domain catch-all {domain} ADDRESS"
+            "* is no wildcard; set a catch-all: cassmail alias add @{domain} ADDRESS"
         )]);
     }
     if let Some(delivery) = delivery(client, address).await {
@@ -46,10 +46,18 @@ pub(super) async fn of_disabled(client: &Client, address: &str) {
 
 /// Names the forwards and copies that end with an account. Afterwards they are no longer listed.
 pub(super) async fn before_removal(client: &Client, address: &str) {
-    let warnings: Vec<_> = references(client, &addresses::LIST_REFERENCES, address)
-        .await
+    let all = references(client, &addresses::LIST_REFERENCES, address).await;
+    let is_alias = |target: &str| {
+        all.iter()
+            .any(|other| other.address.eq_ignore_ascii_case(target))
+    };
+    let warnings: Vec<_> = all
         .iter()
-        .filter(|reference| matches!(reference.kind.as_str(), "forward" | "copy"))
+        .filter(|reference| match reference.kind.as_str() {
+            "copy" => true,
+            "forward" => !is_alias(&reference.target),
+            _ => false,
+        })
         .map(|reference| format!("{} will no longer reach {address}", described(reference)))
         .collect();
     warn(&warnings);
@@ -58,21 +66,32 @@ pub(super) async fn before_removal(client: &Client, address: &str) {
 /// Warns of the references to a removed address.
 pub(super) async fn of_removed(client: &Client, address: &str) {
     let all = references(client, &addresses::LIST_REFERENCES, address).await;
-    let still_named = all
-        .iter()
-        .filter(|one| one.target.eq_ignore_ascii_case(address));
-    let still_named = still_named.map(|one| {
+    let still_named = all.iter().map(|reference| {
         format!(
-            "{} still names {address}; a later account with this address gets that mail",
-            described(one)
+            "{} still names {}; a catch-all or a later account gets that mail",
+            described(reference),
+            reference.target
         )
     });
-    warn(
-        &all.iter()
-            .filter_map(to_no_one)
-            .chain(still_named)
-            .collect::<Vec<_>>(),
-    );
+    let warnings: Vec<_> = all
+        .iter()
+        .filter_map(to_no_one)
+        .chain(still_named)
+        .collect();
+    warn(&warnings);
+}
+
+/// What already leads to an address that an account is about to get.
+pub(super) async fn sources_of(client: &Client, address: &str) -> SourcesInfo {
+    let sources = references(client, &addresses::LIST_REFERENCES, address)
+        .await
+        .into_iter()
+        .map(|ReferenceInfo { kind, address, .. }| SourceInfo { kind, address })
+        .collect();
+    SourcesInfo {
+        sources,
+        sources_unknown: false,
+    }
 }
 
 /// Warns of the references to addresses in a removed domain.
