@@ -79,6 +79,9 @@ pub(super) async fn marker_of(client: &Client, address: &str) -> Outcome<String>
 
     match answers.iter().find(|answer| answer.failed.is_none()) {
         Some(answer) if answer.found.is_some() => {
+            // The address may still be that of the predecessor.
+            let entry = answer.found.as_deref().unwrap_or_default();
+            print::remark(format!("the user of {address} is {entry}"));
             Ok([LDAP_MARKER, answer.entry_id.as_deref().unwrap_or_default()].concat())
         }
         _ => Err(Failure::failed(anyhow!(
@@ -125,9 +128,13 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         ));
     }
     if report.unbound > 0 {
+        // The option would also let in the successors among the failures.
+        let advice = only_if(
+            report.failed.is_empty(),
+            "; if none has changed hands, bind them with --new-directory",
+        );
         print::remark(format!(
-            "accounts that any entry with their address can open: {}; if none has changed hands, \
-             bind them with --new-directory",
+            "accounts that any entry with their address can open: {}{advice}",
             report.unbound
         ));
     }

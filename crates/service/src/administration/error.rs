@@ -178,7 +178,7 @@ pub enum AdministrationError {
     )]
     OtherLdap(Domain, Domain),
     /// The account could no longer log in.
-    #[error("{0} keeps its local password: {1}")]
+    #[error("{0} was not changed: {1}")]
     NotConvertible(Address, String),
     /// No server has sent a complete list of the users.
     #[error("nothing was changed, since LDAP has not listed all users: {0}")]

@@ -122,8 +122,19 @@ struct Inventory<'a> {
     holders: HashMap<&'a Address, Vec<&'a User>>,
     /// The IDs of all entries.
     entry_ids: HashSet<&'a str>,
-    /// Whether IDs that are gone are those of a former directory, not of leavers.
-    has_moved: bool,
+    new_entries: NewEntries,
+}
+
+/// Who has the addresses of those accounts whose own entries are gone.
+#[derive(Clone, Copy, Default)]
+enum NewEntries {
+    /// Their accounts work as before.
+    #[default]
+    Unknown,
+    /// They may not log in.
+    Successors,
+    /// The same users, in a new directory.
+    MovedUsers,
 }
 
 impl<'a> Inventory<'a> {
@@ -138,24 +149,36 @@ impl<'a> Inventory<'a> {
         self.holders.get(address).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether just one address has a new entry, while other accounts still have theirs.
-    fn has_single_successor(&self) -> bool {
+    /// A move needs the word of the administrator, and replaces more than one entry among others.
+    fn judge_new_entries(&self) -> NewEntries {
         let (found, replaced): (Vec<_>, Vec<_>) = self
             .accounts_by_entry
             .iter()
             .filter(|(_, address)| !self.holders_of(address).is_empty())
             .partition(|(id, _)| self.entry_ids.contains(id.as_str()));
-        replaced.len() == 1 && !found.is_empty()
+
+        if self.options.is_new_directory && (replaced.len() > 1 || found.is_empty()) {
+            NewEntries::MovedUsers
+        } else if found.len() >= replaced.len() {
+            NewEntries::Successors
+        } else {
+            NewEntries::Unknown
+        }
     }
 
     /// The entry to which an account belongs; none if only an administrator can know that.
     fn entry_of<'s>(&'s self, address: &Address, account: &'s LdapAccount) -> Option<&'s str> {
         // Without an ID, nothing shows whether its app passwords are those of a leaver.
-        let may_adopt =
-            !account.has_app_passwords || self.options.converts || self.options.is_new_directory;
+        let may_adopt = !account.has_app_passwords || self.options.is_new_directory;
         match (account.entry.as_deref(), self.holders_of(address)) {
-            (Some(id), holders) if holders.is_empty() || self.entry_ids.contains(id) => Some(id),
-            (Some(_), [only]) if self.has_moved => only.id.as_deref(),
+            (Some(id), _) if self.entry_ids.contains(id) => Some(id),
+            // A search that finds nobody shows a wrong setting, not that all have left.
+            (Some(id), []) if !self.holders.is_empty() => Some(id),
+            (Some(id), [only]) => match self.new_entries {
+                NewEntries::Unknown => None,
+                NewEntries::Successors => Some(id),
+                NewEntries::MovedUsers => only.id.as_deref(),
+            },
             (None, [only]) if may_adopt => only.id.as_deref(),
             _ => None,
         }
@@ -257,7 +280,7 @@ impl Administration {
         for user in &users {
             inventory.add_user(user);
         }
-        inventory.has_moved = options.is_new_directory && !inventory.has_single_successor();
+        inventory.new_entries = inventory.judge_new_entries();
 
         for (address, location) in &inventory.accounts {
             if let PasswordLocation::Ldap(account) = location {
@@ -363,12 +386,27 @@ impl Administration {
         address: &Address,
         inventory: &Inventory<'_>,
     ) -> AdminResult<Option<Outcome>> {
-        let converts = inventory.options.converts;
+        let LdapImportOptions {
+            converts,
+            is_new_directory,
+        } = inventory.options;
         Ok(Some(match inventory.holders_of(address) {
             [] => return Ok(converts.then_some(Outcome::NotInLdap)),
             _ if !converts => Outcome::Local,
             [user] if user.state == State::Unknown => without_flags(),
-            [_] => unless_refused(self.convertible_account(address).await, Outcome::Converted)?,
+            [user] => match self.convertible_account(address).await {
+                Ok((.., stored))
+                    if !is_new_directory
+                        && stored.ldap_entry.is_some()
+                        && stored.ldap_entry != user.id =>
+                {
+                    Outcome::Failed(format!(
+                        "{OTHER_ENTRY}; if its user may read this mailbox: cassmail account \
+                     password {address} --ldap"
+                    ))
+                }
+                account => unless_refused(account, Outcome::Converted)?,
+            },
             _ => ambiguous(),
         }))
     }

@@ -103,7 +103,8 @@ async fn an_older_id_is_enforced_once_it_has_agreed_or_an_import_has_stored_it()
         ("{LDAP}", true, "later"),
         // The ID may be of a former directory.
         ("{LDAP}00", false, "in"),
-        ("{LDAP}00", true, "in"),
+        // The IDs of the other accounts show that it is that of a leaver.
+        ("{LDAP}00", true, "later"),
     ] {
         let clinic = with_older_account(marker).await;
         if imports {
@@ -176,7 +177,22 @@ async fn an_import_before_the_confirmation_does_not_save_the_app_passwords_of_a_
     let phone = clinic.app_password(LoginService::Pop3).await;
 
     clinic.put_user(BOB, "of his successor");
-    import(admin, false).await;
+    import(admin, true).await;
     admin.use_ldap_password(&address(BOB)).await.unwrap();
     assert_eq!(clinic.log_in(BOB, &phone).await, "wrong");
+}
+
+#[tokio::test]
+async fn a_conversion_does_not_give_the_kept_mailbox_of_a_leaver_to_a_successor() {
+    let clinic = Clinic::build().await;
+    let admin = &clinic.node.administration;
+    let password = Secret::new("local".to_owned());
+    admin
+        .use_local_password(&address(BOB), password)
+        .await
+        .unwrap();
+
+    clinic.put_user(BOB, "of his successor");
+    assert!(import(admin, true).await.contains("bob Failed"));
+    assert_eq!(clinic.log_in(BOB, "of his successor").await, "wrong");
 }

@@ -86,7 +86,14 @@ impl Change<Credentials> {
                 void.iter()
                     .map(|app| app_password_edit(&app.sha_256, Value::Null)),
             );
-            edits.extend(new.ldap_entry.as_deref().map(ldap_entry_edit));
+            // With a local password, the account still remembers whose it was in LDAP.
+            let former_entry = old.stored_ldap_entry().filter(|_| !new.uses_ldap());
+            edits.extend(
+                new.ldap_entry
+                    .as_deref()
+                    .or(former_entry)
+                    .map(ldap_entry_edit),
+            );
             edits.extend(former_password_edit(old.scram_sha_256.clone(), old, now));
             Ok(edits)
         })
