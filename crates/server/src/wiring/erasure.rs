@@ -68,7 +68,7 @@ pub(super) async fn erase_now(store: &Embedded) -> Result<MaintenanceReport, Str
         .map_err(|error| chain(&error).to_string())?;
     for backup in backups {
         lines.push(format!(
-            "this backup may still have it: {}",
+            "another copy may still have it: {}",
             backup.folder.display()
         ));
     }
