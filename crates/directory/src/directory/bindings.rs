@@ -57,7 +57,18 @@ impl Directory {
     /// person under each name, so such copies end like those without an ID.
     pub(super) async fn has_left_alias(&self, deputy: &Deputy) -> StoreResult<bool> {
         Ok(matches!(deputy.binding, Binding::Address | Binding::Open)
+            && !self.awaits_alias(deputy).await?
             && self.means_removed_account(&deputy.address).await?)
+    }
+
+    /// Whether a deputy is named by an alias that was removed. Nobody gets such copies, but they
+    /// have not ended: scripts change an alias by removing it and adding it again.
+    pub(super) async fn awaits_alias(&self, deputy: &Deputy) -> StoreResult<bool> {
+        if deputy.binding != Binding::Address {
+            return Ok(false);
+        }
+        let entry = self.own_entry(&deputy.address).await?;
+        Ok(!entry.is_some_and(|entry| entry.is_in_use()))
     }
 
     /// Whether an address is that of a removed account, or an alias of nothing else.

@@ -172,7 +172,10 @@ impl<'a> Expansion<'a> {
         let mut targets = Vec::new();
         for deputy in std::mem::take(&mut self.deputies) {
             let is_present = deputy.until.is_none_or(|until| until > now);
-            if is_present && !self.directory.has_left_alias(&deputy).await? {
+            if is_present
+                && !self.directory.awaits_alias(&deputy).await?
+                && !self.directory.has_left_alias(&deputy).await?
+            {
                 targets.push(deputy.target());
             }
         }

@@ -209,6 +209,8 @@ async fn copies_for_an_alias_follow_its_target() {
     let node = TestNode::build().await;
     let admin = &node.administration;
     let rota = address("rota@here.example");
+    node.add_account("rota@here.example").await;
+    admin.remove_account(&rota).await.unwrap();
     node.add_account("eve@here.example").await;
     admin
         .add_alias(&rota, vec![address("eve@here.example")])
@@ -220,4 +222,28 @@ async fn copies_for_an_alias_follow_its_target() {
     admin.add_alias(&rota, vec![address(CAROL)]).await.unwrap();
     node.deliver(&[BOB], MESSAGE).await;
     assert_eq!(counts(&node).await, [1, 1]);
+}
+
+#[tokio::test]
+async fn copies_for_a_removed_alias_reach_neither_the_catch_all_nor_a_new_account() {
+    let node = TestNode::build().await;
+    let admin = &node.administration;
+    let nickname = address("e@here.example");
+    node.add_account("eve@here.example").await;
+    admin
+        .add_alias(&nickname, vec![address("eve@here.example")])
+        .await
+        .unwrap();
+    add(&node, BOB, "e@here.example", None).await.unwrap();
+
+    admin.remove_alias(&nickname).await.unwrap();
+    admin
+        .set_catch_all(nickname.domain().clone(), Some(address(CAROL)))
+        .await
+        .unwrap();
+    node.deliver(&[BOB], MESSAGE).await;
+    assert_eq!(counts(&node).await, [1, 0]);
+
+    node.add_account("e@here.example").await;
+    assert!(admin.remove_deputy(&address(BOB), &nickname).await.is_err());
 }

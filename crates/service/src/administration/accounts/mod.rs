@@ -66,7 +66,7 @@ enum CheckedPassword {
 struct CheckedAccount {
     address: Address,
     password: CheckedPassword,
-    /// Whether its address has had another account.
+    /// Whether its address has had another account, or an alias.
     has_predecessor: bool,
 }
 
@@ -210,7 +210,8 @@ impl Administration {
             has_predecessor,
         } = self.checked_account(&request).await?;
         if has_predecessor {
-            self.delete_ended_targets(&address).await?;
+            self.prepare_for_successor(&address).await?;
+            self.end_copies_for_removed_alias(&address).await?;
         }
 
         let new = NewAccount {
@@ -273,8 +274,7 @@ impl Administration {
             Some((stored, entry)) if entry.is_in_use() => {
                 return Err(AdministrationError::AddressInUse(stored));
             }
-            Some((_, entry)) => entry.is_vacated(),
-            None => false,
+            entry => entry.is_some(),
         };
 
         if request.awaits_import {

@@ -6,7 +6,7 @@ use std::slice;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Domain};
-use cassmail_store::directory::{Author, Profile};
+use cassmail_store::directory::{Author, Binding, Profile};
 
 use super::reference_search::ReferenceSearch;
 use super::{Reference, ReferenceKind};
@@ -79,9 +79,36 @@ impl Administration {
         }
     }
 
+    /// Call it before an address gets an account: that is not the deputy whom an alias named.
+    pub(crate) async fn end_copies_for_removed_alias(&self, address: &Address) -> AdminResult<()> {
+        let entry = self.directory.entry(address).await?;
+        if entry.is_none_or(|(_, entry)| entry.is_in_use()) {
+            return Ok(());
+        }
+
+        let addresses = BTreeSet::from([self.directory.canonical(address)]);
+        for reference in ReferenceSearch::new(self)
+            .await?
+            .meaning(&addresses)
+            .await?
+        {
+            if reference.kind != ReferenceKind::Copy {
+                continue;
+            }
+            let (id, profile, _) = self.account(&reference.holder).await?;
+            let ended = profile.deputies.iter().filter(|deputy| {
+                deputy.address == reference.target
+                    && matches!(deputy.binding, Binding::Address | Binding::Open)
+            });
+            self.change_profile(id, &profile, Profile::DEPUTIES.remove(ended))
+                .await?;
+        }
+        Ok(())
+    }
+
     /// Deletes the forwards and copies that were given to a former account of a free address.
     /// Those without its ID would otherwise reach the successor, and on older nodes all would.
-    pub(crate) async fn delete_ended_targets(&self, address: &Address) -> AdminResult<()> {
+    async fn delete_ended_targets(&self, address: &Address) -> AdminResult<()> {
         self.delete_ended_targets_at(slice::from_ref(address)).await
     }
 

@@ -101,6 +101,7 @@ impl Administration {
         }
 
         self.prepare_for_successor(&to).await?;
+        self.end_copies_for_removed_alias(&to).await?;
         let moved = self.store.rename_account(from.clone(), to.clone()).await;
         match self.changed(moved) {
             Err(error) if error.kind() == ErrorKind::Missing => {
