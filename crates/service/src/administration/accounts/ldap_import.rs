@@ -173,7 +173,7 @@ impl<'a> Inventory<'a> {
         match (account.entry.as_deref(), self.holders_of(address)) {
             (Some(id), _) if self.entry_ids.contains(id) => Some(id),
             // A search that finds nobody shows a wrong setting, not that all have left.
-            (Some(id), []) if !self.holders.is_empty() => Some(id),
+            (Some(id), []) if !self.entry_ids.is_empty() => Some(id),
             (Some(id), [only]) => match self.new_entries {
                 NewEntries::Unknown => None,
                 NewEntries::Successors => Some(id),
@@ -200,7 +200,13 @@ impl<'a> Inventory<'a> {
             (Some(user), _) | (None, [user]) if user.state == State::Unknown => without_flags(),
             (Some(user), _) if user.state == State::Active => Outcome::Unchanged,
             (None, [_]) if entry.is_none() => Outcome::Unchanged,
-            (None, [_]) => Outcome::Failed(format!("{OTHER_ENTRY}; {}", advice(address))),
+            (None, [_]) => Outcome::Failed(match self.new_entries {
+                NewEntries::Unknown => format!(
+                    "{OTHER_ENTRY}; {}; after a move to a new directory, add --new-directory",
+                    advice(address)
+                ),
+                _ => format!("{OTHER_ENTRY}, and may not log in; {}", advice(address)),
+            }),
             _ => ambiguous(),
         }
     }
@@ -386,23 +392,16 @@ impl Administration {
         address: &Address,
         inventory: &Inventory<'_>,
     ) -> AdminResult<Option<Outcome>> {
-        let LdapImportOptions {
-            converts,
-            is_new_directory,
-        } = inventory.options;
+        let converts = inventory.options.converts;
         Ok(Some(match inventory.holders_of(address) {
             [] => return Ok(converts.then_some(Outcome::NotInLdap)),
             _ if !converts => Outcome::Local,
             [user] if user.state == State::Unknown => without_flags(),
             [user] => match self.convertible_account(address).await {
-                Ok((.., stored))
-                    if !is_new_directory
-                        && stored.ldap_entry.is_some()
-                        && stored.ldap_entry != user.id =>
-                {
+                Ok((.., stored)) if stored.ldap_entry.is_some() && stored.ldap_entry != user.id => {
                     Outcome::Failed(format!(
                         "{OTHER_ENTRY}; if its user may read this mailbox: cassmail account \
-                     password {address} --ldap"
+                         password {address} --ldap"
                     ))
                 }
                 account => unless_refused(account, Outcome::Converted)?,

@@ -35,7 +35,12 @@ impl Mismatches {
         let mut accounts = self.accounts.lock();
         if accounts.len() < MAX_REPORTS || accounts.contains_key(account) {
             accounts.insert(account.clone(), now);
-            self.set_status(account, Some(format!("{OTHER_ENTRY}; {}", advice(account))));
+            let failure = format!(
+                "{OTHER_ENTRY}; {}; to check all accounts: cassmail ldap import {} --check",
+                advice(account),
+                account.domain()
+            );
+            self.set_status(account, Some(failure));
         }
     }
 
@@ -63,8 +68,6 @@ impl Mismatches {
 pub(crate) fn advice(account: &Address) -> String {
     format!(
         "rename or remove the account, or give it to that entry with all its mail: cassmail \
-         account password {account} --ldap; after a move to a new directory: cassmail ldap import \
-         {} --new-directory",
-        account.domain()
+         account password {account} --ldap"
     )
 }

@@ -193,6 +193,12 @@ async fn a_conversion_does_not_give_the_kept_mailbox_of_a_leaver_to_a_successor(
         .unwrap();
 
     clinic.put_user(BOB, "of his successor");
-    assert!(import(admin, true).await.contains("bob Failed"));
+    for is_new_directory in [false, true] {
+        let options = LdapImportOptions {
+            converts: true,
+            is_new_directory,
+        };
+        assert!(import_with(admin, options).await.contains("bob Failed"));
+    }
     assert_eq!(clinic.log_in(BOB, "of his successor").await, "wrong");
 }
