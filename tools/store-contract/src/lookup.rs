@@ -121,8 +121,9 @@ pub async fn a_shared_store_finds_the_referrers_of_a_target(fixture: Fixture) {
         ),
         (TargetPattern::all_of(bob.domain()), Referrer::Alias(team)),
     ] {
-        let found = store.referrers(pattern).await.expect("an answer");
-        let is_found = found.map(|found| found.contains(&referrer));
-        assert_eq!(is_found, store.address_ttl().map(|_| true), "{referrer:?}");
+        match store.referrers(pattern).await.expect("an answer") {
+            Some(found) => assert!(found.contains(&referrer), "{referrer:?}"),
+            None => assert!(store.address_ttl().is_none(), "a shared store has an index"),
+        }
     }
 }
