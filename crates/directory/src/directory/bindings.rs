@@ -64,11 +64,25 @@ impl Directory {
     /// Whether a deputy is named by an alias that was removed. Nobody gets such copies, but they
     /// have not ended: scripts change an alias by removing it and adding it again.
     pub(super) async fn awaits_alias(&self, deputy: &Deputy) -> StoreResult<bool> {
-        if deputy.binding != Binding::Address {
+        Ok(match deputy.binding {
+            Binding::Address => !self
+                .own_entry(&deputy.address)
+                .await?
+                .is_some_and(|entry| entry.is_in_use()),
+            Binding::Open => self.was_only_alias(&deputy.address).await?,
+            Binding::Account(_) | Binding::SuccessorOf(_) => false,
+        })
+    }
+
+    /// Whether an address is free, and has had an alias, but no account.
+    async fn was_only_alias(&self, address: &Address) -> StoreResult<bool> {
+        let Some((address, _)) = self.in_its_domain(address).await? else {
             return Ok(false);
-        }
-        let entry = self.own_entry(&deputy.address).await?;
-        Ok(!entry.is_some_and(|entry| entry.is_in_use()))
+        };
+        Ok(matches!(
+            self.entry(&address).await?,
+            Some((_, AddressEntry::Removed { generation: 0 }))
+        ))
     }
 
     /// Whether an address is that of a removed account, or an alias of nothing else.

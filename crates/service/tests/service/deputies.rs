@@ -6,7 +6,7 @@ use cassmail_mail::{Clock as _, UnixTime};
 use cassmail_service::AdministrationError;
 use cassmail_service::administration::accounts::QuotaChange;
 use cassmail_service::administration::search::TraceCriteria;
-use cassmail_store::directory::{AccountState, Bound, Deputy};
+use cassmail_store::directory::{AccountState, Bound, Deputy, Profile};
 use cassmail_store::traces::EventKind;
 
 use crate::node::{TestNode, address};
@@ -246,4 +246,41 @@ async fn copies_for_a_removed_alias_reach_neither_the_catch_all_nor_a_new_accoun
 
     node.add_account("e@here.example").await;
     assert!(admin.remove_deputy(&address(BOB), &nickname).await.is_err());
+}
+
+#[tokio::test]
+async fn older_copies_for_a_removed_alias_reach_no_catch_all_also_after_a_rename_of_the_domain() {
+    let node = TestNode::build().await;
+    let admin = &node.administration;
+    let nickname = address("e@here.example");
+    admin
+        .add_alias(&nickname, vec![address(CAROL)])
+        .await
+        .unwrap();
+    let bob = node
+        .directory
+        .account_at(&address(BOB))
+        .await
+        .unwrap()
+        .unwrap();
+    let unbound = Deputy::new(nickname.clone(), None);
+    node.store
+        .change_profile(bob, Profile::DEPUTIES.add([&unbound]))
+        .await
+        .unwrap();
+
+    admin.remove_alias(&nickname).await.unwrap();
+    admin
+        .set_catch_all(nickname.domain().clone(), Some(address(CAROL)))
+        .await
+        .unwrap();
+    node.deliver(&[BOB], MESSAGE).await;
+    assert_eq!(counts(&node).await, [1, 0]);
+
+    admin
+        .rename_domain(nickname.domain(), "new.example".parse().unwrap())
+        .await
+        .unwrap();
+    node.deliver(&[BOB], MESSAGE).await;
+    assert!(node.maildrop("carol@new.example").await.is_empty());
 }

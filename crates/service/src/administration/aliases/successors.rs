@@ -139,6 +139,11 @@ impl Administration {
             .including_ended()
             .in_domain(domain)
             .await?;
+        for reference in &references {
+            if reference.kind == ReferenceKind::Copy {
+                self.end_copies_for_removed_alias(&reference.meant).await?;
+            }
+        }
         self.delete_ended_among(references).await
     }
 
