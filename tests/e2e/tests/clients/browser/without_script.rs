@@ -17,7 +17,7 @@ fn without_the_script_an_account_is_found_changed_and_removed() {
         browser.resize(width);
         browser.search(part);
         browser.follow(account);
-        browser.follow_beside("Quota", "Change");
+        browser.follow_beside("Usage and quota", "Change");
         browser.click("[name=octets][value=own]");
         browser.fill("octets_amount", "5");
         browser.follow("Save");
