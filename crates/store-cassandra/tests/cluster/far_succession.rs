@@ -82,6 +82,14 @@ async fn after_an_hour_a_data_center_continues_the_queue_of_one_that_is_cut_off(
             assert_eq!(entry(side, sent).await, None, "{}", side.name);
         }
     }
-    assert_eq!(due(&near.store).await, []);
-    assert!(entry(&far, alone).await.is_some(), "its own node sends it");
+
+    // A node that sees a message before a beat of its owner claims it, and waits two minutes.
+    pass(sides, Duration::from_mins(3)).await;
+    let mut waiting = Vec::new();
+    for side in sides {
+        for message in due(&side.store).await {
+            waiting.extend(entry(side, message).await.map(|entry| entry.id.message));
+        }
+    }
+    assert_eq!(waiting, [alone], "exactly one node sends it");
 }
