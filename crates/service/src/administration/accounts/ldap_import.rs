@@ -128,12 +128,12 @@ struct Inventory<'a> {
 /// Who has the addresses of those accounts whose own entries are gone.
 #[derive(Clone, Copy, Default)]
 enum NewEntries {
-    /// Their accounts work as before.
+    /// The import cannot tell, and leaves the accounts as they are.
     #[default]
     Unknown,
-    /// They may not log in.
+    /// Other people, who may not log in to those accounts.
     Successors,
-    /// The same users, in a new directory.
+    /// The owners of the accounts, who have moved to a new directory.
     MovedUsers,
 }
 

@@ -74,7 +74,9 @@ impl Administration {
     /// Call it before an address gets an account or an alias.
     pub(crate) async fn prepare_for_successor(&self, address: &Address) -> AdminResult<()> {
         match self.directory.entry(address).await? {
-            Some((_, entry)) if entry.is_vacated() => self.delete_ended_targets(address).await,
+            Some((_, entry)) if entry.is_vacated() => {
+                self.delete_ended_targets_at(slice::from_ref(address)).await
+            }
             _ => Ok(()),
         }
     }
@@ -106,12 +108,8 @@ impl Administration {
         Ok(())
     }
 
-    /// Deletes the forwards and copies that were given to a former account of a free address.
+    /// Deletes the forwards and copies that were given to former accounts of free addresses.
     /// Those without its ID would otherwise reach the successor, and on older nodes all would.
-    async fn delete_ended_targets(&self, address: &Address) -> AdminResult<()> {
-        self.delete_ended_targets_at(slice::from_ref(address)).await
-    }
-
     async fn delete_ended_targets_at(&self, addresses: &[Address]) -> AdminResult<()> {
         let addresses = addresses
             .iter()
