@@ -19,7 +19,7 @@ use crate::labels::{
     InboundRule, Limit, Outcome, PerLabel, PerLabelPair, Protection, Protocol, QueueState,
     ReplyClass, SmtpVerb, StoreFault, StoreOperation, TraceFate,
 };
-use crate::{FailingParts, Flow, process};
+use crate::{FailingParts, Flow, Intake, process};
 
 /// Declares the metrics: their handles, their registration and their documentation.
 macro_rules! catalogue {
@@ -44,6 +44,8 @@ macro_rules! catalogue {
             pub sending: Flow,
             /// The last POP3 sessions of users, for the status.
             pub fetching: Flow,
+            /// The last acceptance, and the refusals since, for the status.
+            pub intake: Intake,
             $(#[doc = concat!("`", $name, "`: ", $help, " ", $question)] pub $field: $kind,)+
         }
 
@@ -56,8 +58,8 @@ macro_rules! catalogue {
                     help: $help,
                 });)+
                 register_build_info(&mut registry);
-                let (receiving, sending, fetching) = Default::default();
-                let metrics = Self { registry, receiving, sending, fetching, $($field,)+ };
+                let (receiving, sending, fetching, intake) = Default::default();
+                let metrics = Self { registry, receiving, sending, fetching, intake, $($field,)+ };
                 metrics.start_time_seconds.set(process::started_at());
                 metrics
             }

@@ -15,7 +15,7 @@ const MIN_FAILURES: usize = 3;
 const FAILING_PERCENT: usize = 80;
 
 /// Seconds for which a result counts.
-const RESULT_TTL: u64 = 24 * 3600;
+pub(crate) const RESULT_TTL: u64 = 24 * 3600;
 
 /// Seconds for which a success outweighs later failures.
 const SUCCESS_TTL: u64 = 3600;
@@ -25,7 +25,12 @@ const SUCCESS_TTL: u64 = 3600;
 /// A *case* identifies events that count only once, such as all attempts to send one message.
 /// Callers do not record failures that strangers can cause.
 #[derive(Debug, Default)]
-pub struct Flow(Mutex<VecDeque<CaseResult>>);
+pub struct Flow {
+    /// The newest first.
+    results: Mutex<VecDeque<CaseResult>>,
+    /// When a message last got through.
+    succeeded_at: Mutex<Option<u64>>,
+}
 
 #[derive(Debug)]
 struct CaseResult {
@@ -55,8 +60,15 @@ pub enum FlowVerdict {
 }
 
 impl Flow {
-    /// Records a success, unless the case is among the last results already.
+    /// Records that a message has got through.
     pub fn succeed(&self, case: impl Hash, at: u64) {
+        *self.succeeded_at.lock() = Some(at);
+        self.clear(case, at);
+    }
+
+    /// Records a case without a failure, such as a poll, unless it is among the last results
+    /// already. It counts against failures, but does not prove that mail gets through.
+    pub fn clear(&self, case: impl Hash, at: u64) {
         self.record(case, at, None);
     }
 
@@ -70,7 +82,7 @@ impl Flow {
         case.hash(&mut hasher);
         let case = hasher.finish();
 
-        let mut results = self.0.lock();
+        let mut results = self.results.lock();
         match results.iter().position(|result| result.case == case) {
             Some(_) if failure.is_none() => return,
             Some(earlier) => drop(results.remove(earlier)),
@@ -82,10 +94,12 @@ impl Flow {
     /// Judges the recent results. A single success ends the verdict `Failing`, so that a test
     /// message shows whether the problem is fixed.
     pub fn verdict(&self, now: u64) -> FlowVerdict {
-        let results = self.0.lock();
+        let is_recent = |at: u64| now.abs_diff(at) < RESULT_TTL;
+        let has_succeeded = self.succeeded_at.lock().is_some_and(is_recent);
+        let results = self.results.lock();
         let recent: Vec<_> = results
             .iter()
-            .filter(|result| now.abs_diff(result.at) < RESULT_TTL)
+            .filter(|result| is_recent(result.at))
             .collect();
 
         if let Some(newest) = recent.first()
@@ -93,7 +107,7 @@ impl Flow {
             && (failure.is_general || has_mostly_failed(&recent, newest.at))
         {
             FlowVerdict::Failing(failure.reason.clone())
-        } else if recent.iter().any(|result| result.failure.is_none()) {
+        } else if has_succeeded {
             FlowVerdict::Working
         } else {
             FlowVerdict::Unknown
@@ -118,7 +132,7 @@ mod tests {
     use super::*;
 
     /// The verdict after a history: `+` is a success, `-` a failure, `=` another failure of the
-    /// same case, and `!` a general failure; `h` and `d` let an hour and a day pass.
+    /// same case, `!` a general failure, and `o` a poll; `h` and `d` let an hour and a day pass.
     fn after(history: &str) -> FlowVerdict {
         let flow = Flow::default();
         let mut now = 0;
@@ -130,6 +144,7 @@ mod tests {
                 'h' => now += SUCCESS_TTL,
                 'd' => now += RESULT_TTL,
                 '+' => flow.succeed(case, now),
+                'o' => flow.clear(case, now),
                 _ => flow.fail(
                     case,
                     now,
@@ -146,10 +161,17 @@ mod tests {
 
     #[test]
     fn mail_flows_unless_nearly_all_recent_cases_have_failed() {
-        for history in ["", "+d", "--", "-====", "---d"] {
+        for history in ["", "+d", "--", "-====", "---d", "o", "---o", "+do"] {
             assert_eq!(after(history), FlowVerdict::Unknown, "{history}");
         }
-        for history in ["+", "+++---", "---------+", "!+", "-----+h-"] {
+        for history in [
+            "+",
+            "+++---",
+            "---------+",
+            "!+",
+            "-----+h-",
+            "+oooooooooooo",
+        ] {
             assert_eq!(after(history), FlowVerdict::Working, "{history}");
         }
         for history in ["---", "+++!", "+++h-h-h-", "++++++++++----+----"] {

@@ -16,6 +16,7 @@ mod documentation;
 pub mod event;
 mod failing_parts;
 mod flow;
+mod intake;
 mod kind;
 mod labels;
 mod log_levels;
@@ -28,6 +29,7 @@ pub use chain::chain;
 pub use documentation::documentation;
 pub use failing_parts::FailingParts;
 pub use flow::{Flow, FlowFailure, FlowVerdict};
+pub use intake::Intake;
 pub use kind::{Certificates, Counter, Gauge, ProcessorSeconds, Seconds};
 pub use labels::{
     CertificateRefusal, ClientTlsSetting, DeliveryResult, Duty, InboundAction, InboundPart,

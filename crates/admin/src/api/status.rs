@@ -166,6 +166,8 @@ pub enum AttentionKind {
     WrongClocks,
     /// Names: nodes.
     SilentNodes,
+    /// Fifty refusals in a row for existing addresses. Names: nodes.
+    RefusedMail,
     /// Names: accounts that may not send.
     HeldSenders,
     /// Mail has waited for four hours. Names: destinations.
@@ -211,4 +213,14 @@ pub enum AttentionKind {
     /// A word of a later version.
     #[serde(other, skip_serializing)]
     Unknown,
+}
+
+impl AttentionKind {
+    /// Whether such items concern single accounts, and not the server. A hoster always has some.
+    pub fn is_about_accounts(self) -> bool {
+        matches!(
+            self,
+            Self::HeldSenders | Self::FullMailboxes | Self::BlockedAccounts | Self::AwaitedImports
+        )
+    }
 }

@@ -59,6 +59,7 @@ use cassmail_service::administration::administrators::{AdminAccounts, AdminLogin
 use cassmail_service::administration::mail::{LiveStatus, MailQueue};
 use cassmail_service::administration::search::TraceSearch;
 use cassmail_service::{Administration, Importer, RetentionWorker, Services, UserPageService};
+use cassmail_store::Health;
 
 pub use description::description;
 
@@ -180,6 +181,14 @@ impl Api {
     /// The time in seconds since 1970.
     pub(crate) fn now(&self) -> u64 {
         self.clock.wall().as_secs()
+    }
+
+    /// Whether each request to the store would only fail, or wait for its timeout.
+    pub(crate) fn is_store_away(&self) -> bool {
+        matches!(
+            self.monitoring.store.health(),
+            Health::Unreachable(_) | Health::Poisoned(_)
+        )
     }
 
     /// Whether other nodes may share the store.

@@ -1,7 +1,7 @@
 //! `/v1/status`, `/v1/attention`, `/v1/jobs`: whether mail flows, and what needs an administrator.
 
 use axum::Json;
-use cassmail_store::Health;
+use cassmail_store::directory::Scope;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
@@ -21,10 +21,7 @@ pub(super) fn serve(routes: Routes) -> Routes {
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
     let (mut jobs, mut view, mut reports) = (Vec::new(), None, Vec::new());
     let mut trash_days = None;
-    if !matches!(
-        api.monitoring.store.health(),
-        Health::Unreachable(_) | Health::Poisoned(_)
-    ) {
+    if !api.is_store_away() {
         survey::refresh(&api).await;
         reports = node_reports::of_other_nodes(&api).await.unwrap_or_default();
         trash_days = api.administration.trash_days().await.unwrap_or_default();
@@ -33,8 +30,11 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
             view = queue.recent_view().await.ok();
         }
     }
+
     let flow = mail_flow::of_nodes(&api, &reports);
-    let (sentence, urgency) = mail_flow::headline(&api, &flow);
+    let items = attention::of_scopes(&api, &[Scope::ServiceRead]).await;
+    let (sentence, urgency) = mail_flow::headline(&api, &reports, &items);
+
     let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();
     let condition = api.monitoring.status.cassandra.lock().clone();
     let machine = api.store_control.machine();

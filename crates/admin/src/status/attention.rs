@@ -8,16 +8,14 @@ use cassmail_mail::UnixTime;
 use cassmail_outbound::QueueView;
 use cassmail_service::Downtime;
 use cassmail_service::administration::administrators::Principal;
-use cassmail_store::Health;
 use cassmail_store::directory::{DomainAccess, Scope};
 
 use super::dns_findings::{self, DnsFinding};
 use super::findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
-use super::{alerts, blocked_logins, cassandra, counted, jobs, mail_flow};
+use super::{alerts, blocked_logins, cassandra, certificates, counted, jobs, mail_flow};
 use crate::api::jobs::JobOutcome;
-use crate::api::nodes::CertificateInfo;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
 
@@ -26,9 +24,6 @@ const MAX_NAMES: usize = 3;
 
 /// Maximum number of findings of one kind that a call checks again: each needs a few reads.
 const MAX_RECHECKS: usize = 128;
-
-/// Certificates that expire in fewer days than this should have been renewed.
-const EXPIRY_WARNING_DAYS: u64 = 14;
 
 /// The words after the number of delayed messages, for one and for many.
 const DELAYED_WORDS: [&str; 2] = [
@@ -44,28 +39,39 @@ const HELD_WORDS: [&str; 2] = [
 
 /// The items that a login may see, the worst first.
 pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
+    let survey_age = if api.is_store_away() {
+        SurveyAge::Missing
+    } else {
+        survey::refresh(api).await
+    };
+    collect(api, by, survey_age).await
+}
+
+/// The items of these scopes, the worst first. No survey is made or started for them.
+pub(crate) async fn of_scopes(api: &Api, scopes: &[Scope]) -> Vec<AttentionItem> {
+    let mut by = Principal::owner();
+    by.rights.scopes.retain(|scope| scopes.contains(scope));
+    collect(api, &by, SurveyAge::Earlier).await
+}
+
+async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> Vec<AttentionItem> {
     let visible = &by.rights.domain_access;
     let is_of_server = *visible == DomainAccess::All;
     let mut list = Attention {
         api,
         visible,
-        survey_age: SurveyAge::Missing,
+        survey_age,
         items: Vec::new(),
     };
 
     let mut checks = Vec::new();
     let mut flow = mail_flow::of_nodes(api, &[]);
-    // Each read would only wait for its timeout.
-    if matches!(
-        api.monitoring.store.health(),
-        Health::Unreachable(_) | Health::Poisoned(_)
-    ) {
+    if api.is_store_away() {
         list.add(
             Kind::NotChecked,
             "Nothing in the storage could be checked.".to_owned(),
         );
     } else {
-        list.survey_age = survey::refresh(api).await;
         let reports = node_reports::of_other_nodes(api).await;
         flow = mail_flow::of_nodes(api, reports.as_deref().unwrap_or_default());
         checks = list.run_checks(by, reports).await;
@@ -290,27 +296,8 @@ impl Attention<'_> {
             });
         }
         self.items.extend(alerts::items(self.api));
-        let certificates = server.certificates();
-        let names_where = |is_meant: fn(&CertificateInfo) -> bool| -> Vec<_> {
-            let meant = certificates.iter().filter(|one| is_meant(one));
-            meant
-                .map(|one| one.names.first().map_or("", String::as_str))
-                .collect()
-        };
-        let names = names_where(|one| one.order.as_ref().is_some_and(|order| order.is_failing));
-        let words = [
-            "name gets no new certificate",
-            "names get no new certificate",
-        ];
-        self.add_named(Kind::FailedOrders, words, &names);
-        let names = names_where(expires_unattended);
-        let words = [
-            "certificate has expired or expires within 14 days",
-            "certificates have expired or expire within 14 days",
-        ];
-        self.add_named(Kind::ExpiringCertificates, words, &names);
-        let words = ["certificate is self-signed", "certificates are self-signed"];
-        self.add_named(Kind::SelfSignedCertificates, words, &server.self_signed());
+        self.items
+            .extend(certificates::items(&**server, self.api.now()));
         let words = [
             "changed setting needs a restart",
             "changed settings need a restart",
@@ -321,6 +308,9 @@ impl Attention<'_> {
     fn nodes(&mut self, mut reports: Vec<NodeReport>) {
         reports.push(NodeReport::of_this_node(self.api));
         self.items.extend(cassandra::items(self.api, &reports));
+        self.items
+            .extend(mail_flow::refusal_item(self.api, &reports));
+
         let (mut silent, mut drained) = (Vec::new(), Vec::new());
         for report in reports {
             if report.is_silent(self.api) {
@@ -474,20 +464,5 @@ impl Attention<'_> {
             self.add_findings(kind, words, &first, found.count() - gone.len());
         }
         Ok(())
-    }
-}
-
-/// Whether a certificate expires soon, and is neither renewed in time nor among the failed orders.
-fn expires_unattended(certificate: &CertificateInfo) -> bool {
-    let is_soon = |days| days < EXPIRY_WARNING_DAYS;
-    match &certificate.order {
-        // Many lists last only for days. An overdue one is an alert.
-        None if certificate.is_revocation_list() => false,
-        None => certificate.days_left.is_none_or(is_soon),
-        Some(order) => {
-            order.next_at.is_none()
-                && !order.is_failing
-                && certificate.days_left.is_some_and(is_soon)
-        }
     }
 }

@@ -4,7 +4,7 @@ use cassmail_service::administration::mail::MailQueue;
 use cassmail_store::Health;
 use cassmail_telemetry::{Flow, FlowVerdict, QueueState};
 
-use super::attention::item;
+use super::attention::{item, named_item};
 use super::cassandra;
 use super::node_reports::NodeReport;
 use crate::api::status::{
@@ -39,31 +39,74 @@ pub(crate) fn of_nodes(api: &Api, others: &[NodeReport]) -> MailFlow {
     }
 }
 
-/// The first sentence of the status, and how bad it is.
-pub(crate) fn headline(api: &Api, flow: &MailFlow) -> (String, Option<Urgency>) {
-    let waiting = api
-        .monitoring
-        .metrics
-        .queue_entries
-        .of(QueueState::Waiting)
-        .get();
-
-    match items(api, flow).into_iter().next() {
-        _ if api.server.is_none() => ("The server is not running.".to_owned(), Some(Urgency::Now)),
-        Some(worst) => (worst.sentence, Some(worst.urgency)),
-        // After a restart, only the queue tells of earlier failures.
-        None if flow.sending.state == FlowState::Unknown && waiting > 0 => (
-            "Mail waits in the queue, and none was sent recently.".to_owned(),
-            None,
-        ),
-        None if *flow == MailFlow::default() => {
-            ("Ready, but no mail was seen recently.".to_owned(), None)
-        }
-        None => ("Mail is flowing.".to_owned(), None),
+/// The first sentence of the status, and how bad it is. `items` has the worst first.
+///
+/// Mail is flowing only if a message was accepted recently, and no item speaks against it. A
+/// direction that fails has such an item.
+pub(crate) fn headline(
+    api: &Api,
+    others: &[NodeReport],
+    items: &[AttentionItem],
+) -> (String, Option<Urgency>) {
+    if api.server.is_none() {
+        return ("The server is not running.".to_owned(), Some(Urgency::Now));
     }
+    if let Some(worst) = items.iter().find(|item| endangers_mail(item)) {
+        return (worst.sentence.clone(), Some(worst.urgency));
+    }
+
+    let metrics = &api.monitoring.metrics;
+    let flow = of_nodes(api, others);
+    // Nodes of 0.4.0 report only their flow.
+    let has_accepted = metrics.intake.has_accepted(api.now())
+        || flow.receiving.state == FlowState::Working
+        || others
+            .iter()
+            .any(|report| report.has_accepted && !report.is_silent(api));
+    // After a restart, only the queue tells that sending has failed.
+    let may_be_stuck = flow.sending.state == FlowState::Unknown
+        && metrics.queue_entries.of(QueueState::Waiting).get() > 0;
+
+    let sentence = if may_be_stuck {
+        "Mail waits in the queue, and none was sent recently."
+    } else if has_accepted {
+        "Mail is flowing."
+    } else {
+        "Ready, but no mail was seen recently."
+    };
+    (sentence.to_owned(), None)
 }
 
-/// What keeps mail from flowing, the worst first. The store is not asked.
+/// A degraded storage is not broken, but it changes what a reply of 250 means.
+fn endangers_mail(item: &AttentionItem) -> bool {
+    (item.urgency == Urgency::Now && !item.kind.is_about_accounts())
+        || item.kind == Kind::StorageDegraded
+}
+
+/// The item about nodes that only refuse mail. It is not urgent: a quiet server may get only junk.
+pub(super) fn refusal_item(api: &Api, reports: &[NodeReport]) -> Option<AttentionItem> {
+    let (mut names, replies): (Vec<_>, Vec<_>) = reports
+        .iter()
+        .filter(|report| !report.is_silent(api))
+        .filter_map(|report| Some((&report.name, report.repeated_refusal.as_ref()?)))
+        .unzip();
+    let reply = replies.first()?;
+    names.sort();
+
+    let words = [
+        "server has refused much mail for existing addresses, and accepted none since",
+        "servers have refused much mail for existing addresses, and accepted none since",
+    ];
+    Some(AttentionItem {
+        remedy: Some(format!(
+            "To see whether it was junk: cassmail message trace --event refused. \
+             Last reply: {reply}"
+        )),
+        ..named_item(Kind::RefusedMail, words, &names, names.len() as u64)?
+    })
+}
+
+/// What keeps mail from flowing. The store is not asked.
 pub(super) fn items(api: &Api, flow: &MailFlow) -> Vec<AttentionItem> {
     let mut items = Vec::from_iter(storage_item(api));
 
@@ -101,7 +144,6 @@ pub(super) fn items(api: &Api, flow: &MailFlow) -> Vec<AttentionItem> {
         }
     }
 
-    items.sort_by_key(|item| item.kind);
     items
 }
 

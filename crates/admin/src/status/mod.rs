@@ -7,6 +7,7 @@ mod alerts;
 pub(crate) mod attention;
 pub(crate) mod blocked_logins;
 mod cassandra;
+mod certificates;
 pub(crate) mod dns_findings;
 mod findings;
 pub(crate) mod jobs;

@@ -51,6 +51,10 @@ pub(crate) struct NodeReport {
     pub(crate) link_wait_ms: Option<u64>,
     pub(crate) degraded: Option<String>,
     pub(crate) flow: MailFlow,
+    /// Whether the node has accepted a message within a day.
+    pub(crate) has_accepted: bool,
+    /// The last reply, if the node has refused much mail since it last accepted any.
+    pub(crate) repeated_refusal: Option<String>,
     pub(crate) throttled: Vec<ThrottledInfo>,
     /// The orders to unblock lines of `throttled` that the node had followed before it listed them.
     pub(crate) followed: Orders,
@@ -83,6 +87,8 @@ impl NodeReport {
             waiting_for_healing: counts.map(|counts| counts.waiting_for_healing),
             degraded: degradation(api.monitoring.store.health()),
             flow: mail_flow::of_nodes(api, &[]),
+            has_accepted: api.monitoring.metrics.intake.has_accepted(api.now()),
+            repeated_refusal: api.monitoring.metrics.intake.repeated_refusal(api.now()),
             ..Self::default()
         }
     }

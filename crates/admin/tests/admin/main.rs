@@ -14,6 +14,7 @@ mod dns;
 mod domains;
 mod every_call;
 mod file_imports;
+mod headline;
 mod imports;
 mod inbound;
 mod inbound_owners;

@@ -27,7 +27,7 @@ pub(crate) async fn item(api: &TestApi, kind: &str) -> Value {
         .unwrap_or_default()
 }
 
-async fn fill_mailbox_of_bob(api: &TestApi) {
+pub(crate) async fn fill_mailbox_of_bob(api: &TestApi) {
     deliver(api, 1, "ten octets").await;
     assert_eq!(
         api.put(QUOTA, &json!({ "messages": "1" })).await.status,

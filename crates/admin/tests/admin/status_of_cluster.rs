@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::status::item;
 use crate::test_api::{FakeStoreControl, TestApi};
 
-fn node(name: &'static str, store: &Arc<MemoryStore>) -> TestApi {
+pub(crate) fn node(name: &'static str, store: &Arc<MemoryStore>) -> TestApi {
     TestApi::with_store_control(FakeStoreControl {
         node: Some((name, Arc::clone(store))),
         ..FakeStoreControl::default()

@@ -4,6 +4,7 @@
 use cassmail_mail::RejectReason;
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::Note;
+use cassmail_store::traces::AcceptedMessage;
 use cassmail_telemetry::{FlowFailure, FlowVerdict, InboundPart, Protocol, chain};
 use cassmail_wire::Peer;
 
@@ -27,15 +28,10 @@ impl Events {
         let is_pop3 = self.protocol == Protocol::Pop3;
 
         match event {
-            // Mail of users ends an alarm, but does not show that other servers get through.
-            Event::MessageStored { message, .. }
-                if message.user.is_none()
-                    || matches!(metrics.receiving.verdict(now()), FlowVerdict::Failing(_)) =>
-            {
-                metrics.receiving.succeed(message.message, now());
-            }
+            Event::MessageStored { message, .. } => self.note_acceptance(message),
             Event::SmtpRefused(note, transaction) => self.note_refusal(peer, note, *transaction),
-            Event::Pop3Closed(.., Some(_)) => metrics.fetching.succeed(peer.session, now()),
+            Event::MessageRetrieved(..) => metrics.fetching.succeed(peer.session, now()),
+            Event::Pop3Closed(.., Some(_)) => metrics.fetching.clear(peer.session, now()),
             Event::StoreFailed(_, error) | Event::MessagesRemoved(.., Err(error)) if is_pop3 => {
                 fetch_failed(chain(*error).to_string());
             }
@@ -46,11 +42,29 @@ impl Events {
         }
     }
 
-    /// Counts an SMTP refusal against receiving or sending, if this server may be its cause.
+    fn note_acceptance(&self, message: &AcceptedMessage) {
+        let now = self.clock.wall().as_secs();
+        self.metrics.intake.accept(now);
+
+        // Mail of users ends an alarm, but does not show that other servers get through.
+        let receiving = &self.metrics.receiving;
+        if message.user.is_none() {
+            receiving.succeed(message.message, now);
+        } else if matches!(receiving.verdict(now), FlowVerdict::Failing(_)) {
+            receiving.clear(message.message, now);
+        }
+    }
+
+    /// Notes an SMTP refusal. It counts against receiving or sending only if this server may be its
+    /// cause.
     fn note_refusal(&self, peer: &Peer, note: &Note, transaction: Option<&Transaction>) {
         let metrics = &self.metrics;
         let now = || self.clock.wall().as_secs();
         let reply = &note.reply;
+
+        if transaction.is_some_and(|transaction| is_for_existing_address(note, transaction)) {
+            metrics.intake.refuse(now(), reply.to_string());
+        }
 
         // A stranger can send a message whose scan fails while the filter works.
         let is_up = |part| metrics.inbound_failing.of(part).get() == 0;
@@ -72,6 +86,16 @@ impl Events {
                 .sending
                 .fail(user, now(), failure(reply.to_string()));
         }
+    }
+}
+
+/// Whether a refusal has kept mail from an account or an alias of this server.
+fn is_for_existing_address(note: &Note, transaction: &Transaction) -> bool {
+    match (note.verb, note.reply.reason()) {
+        (Verb::Rcpt, RejectReason::Disabled | RejectReason::Restricted) => true,
+        (Verb::Rcpt, _) => transaction.has_refused_local_recipient(),
+        (Verb::Data | Verb::Bdat, _) => transaction.has_local_recipient(),
+        _ => false,
     }
 }
 

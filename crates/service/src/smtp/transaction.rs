@@ -213,6 +213,25 @@ impl Transaction {
             })
     }
 
+    /// Whether an accepted recipient is an address of this server.
+    pub(crate) fn has_local_recipient(&self) -> bool {
+        self.recipients
+            .iter()
+            .any(|recipient| self.is_local(&recipient.to))
+    }
+
+    /// Whether the recipient that was just refused is an address of this server.
+    pub(crate) fn has_refused_local_recipient(&self) -> bool {
+        self.refused_to
+            .as_deref()
+            .is_some_and(|to| self.is_local(to))
+    }
+
+    /// Only users can name a recipient at another server.
+    fn is_local(&self, to: &Destinations) -> bool {
+        !to.accounts.is_empty() || self.user().is_none()
+    }
+
     /// The recipients without repetitions.
     pub(super) fn distinct_recipients(&self) -> impl Iterator<Item = &AcceptedRecipient> {
         self.recipients

@@ -14,6 +14,7 @@ mod forwarding_accounts;
 mod further_senders;
 mod import;
 mod inbound;
+mod intake;
 mod international;
 mod large_domains;
 mod ldap;

@@ -24,14 +24,14 @@ fn messages(max: u64) -> QuotaChange {
     }
 }
 
-fn octets(max: u64) -> QuotaChange {
+pub(crate) fn octets(max: u64) -> QuotaChange {
     QuotaChange {
         messages: None,
         octets: Some(Some(Bound::from(max))),
     }
 }
 
-async fn limit(node: &TestNode, who: &str, change: QuotaChange) {
+pub(crate) async fn limit(node: &TestNode, who: &str, change: QuotaChange) {
     let who = address(who);
     node.administration.set_quota(&who, change).await.unwrap();
 }

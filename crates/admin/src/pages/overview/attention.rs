@@ -109,7 +109,7 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::StoreErrors | Kind::FailedJobs => user.offer(&nodes::LIST, "/nodes#jobs"),
         Kind::FailedOrders => user.offer(&nodes::LIST, "/nodes#certificates"),
         Kind::MissingSecondFactors => user.offer(&administrators::LIST, "/administrators"),
-        Kind::ReceivingFails | Kind::SendingFails | Kind::FetchingFails => {
+        Kind::ReceivingFails | Kind::SendingFails | Kind::FetchingFails | Kind::RefusedMail => {
             user.offer(&messages::SEARCH, "/messages")
         }
         Kind::NotChecked | Kind::ExpiredMail | Kind::FailingPart | Kind::Alert | Kind::Unknown => {
