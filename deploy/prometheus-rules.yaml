@@ -58,7 +58,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "a disk of Cassandra is {{ $value }} % full"
+          summary: "a disk with mail is {{ $value }} % full"
           runbook: docs/manual/alerts.md#cassmaildiskfills
 
       - alert: CassmailRepairOverdue

@@ -56,6 +56,8 @@ pub struct Machine {
     pub hostname: String,
     /// Free bytes on the disk with the mail; none if the mail is elsewhere.
     pub free_disk_bytes: Option<u64>,
+    /// How full that disk is. At 100, new mail is deferred.
+    pub used_disk_percent: Option<u64>,
 }
 
 /// A Cassandra cluster as this process sees it.

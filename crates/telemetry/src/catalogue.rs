@@ -217,8 +217,8 @@ catalogue! {
         "Bytes of tables and snapshots on the Cassandra node with the fullest disk.",
         "How fast do the disks fill?";
     store_fullest_disk_percent: Gauge = "cassmail_store_fullest_disk_percent",
-        "How full the fullest disk of a Cassandra node is; 0 if no node has the setting \
-         data_disk_usage_max_disk_size.",
+        "How full the disk of the embedded store is, without low_water. On Cassandra, that of the \
+         fullest node; 0 if no node has the setting data_disk_usage_max_disk_size.",
         "Will mail stop soon?";
     store_repair_overdue: Gauge = "cassmail_store_repair_overdue",
         "1 while a part of the keyspace has had no repair for eight days (Cassandra).",

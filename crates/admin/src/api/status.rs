@@ -158,7 +158,7 @@ pub enum AttentionKind {
     FailingCassandraNodes,
     /// Replicas may lack data, or the roles have too few. Names: data centers.
     IncompleteReplicas,
-    /// Mail will soon be deferred. Names: Cassandra nodes.
+    /// Mail will soon be deferred. Names: Cassandra nodes; none on one machine.
     FillingDisks,
     /// Cassandra was not repaired in time.
     OverdueRepair,

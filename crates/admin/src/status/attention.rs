@@ -14,7 +14,7 @@ use super::dns_findings::{self, DnsFinding};
 use super::findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
-use super::{alerts, blocked_logins, cassandra, certificates, counted, jobs, mail_flow};
+use super::{alerts, blocked_logins, cassandra, certificates, counted, disk, jobs, mail_flow};
 use crate::api::jobs::JobOutcome;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
@@ -80,6 +80,8 @@ async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> Vec<Attent
     if is_of_server && by.rights.scopes.contains(&Scope::ServiceRead) {
         list.items.extend(mail_flow::items(api, &flow));
         list.items.extend(cassandra::replica_items(api));
+        list.items
+            .extend(disk::filling_item(&api.store_control.machine()));
         list.process();
         name_trash(api, by, &mut list.items);
     }

@@ -8,6 +8,7 @@ pub(crate) mod attention;
 pub(crate) mod blocked_logins;
 mod cassandra;
 mod certificates;
+mod disk;
 pub(crate) mod dns_findings;
 mod findings;
 pub(crate) mod jobs;

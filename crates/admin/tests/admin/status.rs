@@ -491,3 +491,17 @@ async fn the_headline_follows_what_has_happened_to_mail() {
         assert_eq!(headline().await, "Mail is flowing.");
     }
 }
+
+#[tokio::test]
+async fn a_disk_is_listed_at_70_percent_and_is_urgent_at_85() {
+    let api = TestApi::empty();
+    for (percent, urgency) in [
+        (69, None),
+        (70, Some("soon")),
+        (84, Some("soon")),
+        (85, Some("now")),
+    ] {
+        *api.store_control.used_disk_percent.lock() = Some(percent);
+        assert_eq!(item(&api, "filling_disks").await["urgency"], json!(urgency));
+    }
+}

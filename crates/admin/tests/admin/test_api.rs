@@ -63,6 +63,7 @@ pub(crate) struct FakeStoreControl {
     pub(crate) ldap: Vec<cassmail_service::LdapOptions>,
     /// In place of 1 GiB.
     pub(crate) free_disk_bytes: Mutex<Option<u64>>,
+    pub(crate) used_disk_percent: Mutex<Option<u64>>,
     pub(crate) backups: Mutex<Vec<std::path::PathBuf>>,
     pub(crate) is_ill: bool,
     /// Message traces are off.
@@ -136,6 +137,7 @@ impl StoreControl for FakeStoreControl {
                 .map_or("mx.here.example", |(name, _)| name)
                 .to_owned(),
             free_disk_bytes: self.free_disk_bytes.lock().or(Some(1 << 30)),
+            used_disk_percent: *self.used_disk_percent.lock(),
         }
     }
 

@@ -5,6 +5,9 @@ use serde_json::Value;
 use crate::directory::{ALONE, SERVED};
 use crate::run::{ServerFolder, talk};
 
+/// The beginning of the item that a test gets if the disk of its machine is nearly full.
+pub(crate) const OWN_DISK: &str = "The disk of the data folder is ";
+
 /// Offers a message for bob; returns the replies.
 fn send(server: &mut ServerFolder) -> String {
     let log = server.log_with("service.started");
@@ -30,10 +33,11 @@ fn the_status_shows_problems_until_they_are_solved() {
     send(&mut server);
     let status = output(&server, "status");
     assert!(
-        status.starts_with("Mail is flowing.\nname\tmx.here.example\n"),
+        status.starts_with("Mail is flowing.\n") || status.starts_with(OWN_DISK),
         "{status}"
     );
     for line in [
+        ".\nname\tmx.here.example\n",
         "\ndomains\t5\naccounts\t1\nmessages\t1\n",
         "\nnow\t1 mailbox is full and rejects mail.\tbob@here.example\n",
         "\nsoon\t5 domains have no working postmaster.\t\
@@ -44,7 +48,11 @@ fn the_status_shows_problems_until_they_are_solved() {
     output(&server, "account quota set bob@here.example --messages 2");
     let json: Value = serde_json::from_str(&output(&server, "status --json")).unwrap();
     assert_eq!(json["status"]["counts"]["accounts"], 1);
-    assert_eq!(json["attention"][0]["kind"], "no_postmaster");
+    let items = json["attention"].to_string();
+    assert!(
+        items.contains("no_postmaster") && !items.contains("full_mailboxes"),
+        "{items}"
+    );
 }
 
 #[test]

@@ -11,6 +11,7 @@ pub mod client_certificates;
 mod client_settings;
 pub mod cluster;
 pub mod copy_store;
+mod disk_space;
 mod erasure;
 mod inbound;
 pub mod ldap;
@@ -83,6 +84,7 @@ pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> O
         store: by_kind,
         hostname: crate::settings::hostname(settings).to_string(),
         data_dir: settings.identity.data_dir.clone(),
+        low_water: settings.embedded.low_water.0,
     };
     Ok(OpenStore {
         store,

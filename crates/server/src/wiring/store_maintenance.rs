@@ -20,6 +20,7 @@ use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Op
 use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
 use super::copy_store::label_backup;
+use super::disk_space::DiskSpace;
 use super::erasure;
 use crate::data_folder::is_refusal;
 use crate::print::count;
@@ -30,6 +31,8 @@ pub struct StoreMaintenance {
     /// The name of this server.
     pub(crate) hostname: String,
     pub(crate) data_dir: PathBuf,
+    /// The free bytes below which the embedded store defers mail.
+    pub(crate) low_water: u64,
 }
 
 /// The open store with its concrete type, since maintenance differs by kind.
@@ -263,12 +266,11 @@ impl StoreControl for StoreMaintenance {
 
     fn machine(&self) -> Machine {
         let has_mail = matches!(self.store, StoreByKind::Embedded(_));
-        let disk = has_mail
-            .then(|| rustix::fs::statvfs(&self.data_dir).ok())
-            .flatten();
+        let disk = has_mail.then(|| DiskSpace::of(&self.data_dir)).flatten();
         Machine {
             hostname: self.hostname.clone(),
-            free_disk_bytes: disk.map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
+            free_disk_bytes: disk.map(|disk| disk.free),
+            used_disk_percent: disk.map(|disk| disk.used_percent(self.low_water)),
         }
     }
 
@@ -318,6 +320,12 @@ impl StoreControl for StoreMaintenance {
     }
 
     fn count(&self, metrics: &Metrics) {
+        if let Some(percent) = self.machine().used_disk_percent {
+            metrics
+                .store_fullest_disk_percent
+                .set(percent.cast_signed());
+        }
+
         if let StoreByKind::Cassandra(store) = &self.store {
             let figures = store.figures();
             metrics.store_on_cluster(ClusterFigures {
