@@ -13,7 +13,7 @@ use cassmail_store::{Store, StoreResult};
 use cassmail_telemetry::event;
 use serde::{Deserialize, Serialize};
 
-use crate::smtp::{AutomaticMessage, SmtpService};
+use crate::smtp::{AutomaticMessage, Letter, SmtpService, system_author};
 
 /// Key of the item that says when a node last ran, in seconds since 1970.
 const LAST_RUN: &str = "last-run";
@@ -138,19 +138,15 @@ impl SmtpService {
         };
 
         let id = self.mint();
-        let hostname = &self.options.hostname;
         let postmaster = to.canonical();
-        let text = format!(
-            "Return-Path: <>\r\nDate: {date}\r\nFrom: Mail Delivery System <{postmaster}>\r\n\
-             To: <{postmaster}>\r\nSubject: Waiting mail may have expired\r\n\
-             Message-ID: <{id}@{hostname}>\r\nAuto-Submitted: auto-generated\r\n\r\n\
-             {downtime}\r\n\r\nAsk your users to check whether such mail has arrived.\r\n",
-            date = date(self.clock.wall()),
-        );
+        let letter = Letter {
+            subject: "Waiting mail may have expired".to_owned(),
+            body: format!("{downtime}\n\nAsk your users to check whether such mail has arrived.\n"),
+        };
 
         let message = AutomaticMessage {
             id,
-            text: text.into(),
+            text: self.compose(id, &system_author(&postmaster), &to, &letter),
             to: &to,
             destinations,
             signing_domain: postmaster.domain(),

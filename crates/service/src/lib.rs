@@ -97,7 +97,7 @@ pub use policy::trash::MAX_TRASH_DAYS;
 pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};
 pub use services::{ServiceOptions, Services};
-pub use smtp::{HeaderEnd, SmtpHandler, SmtpOptions, SmtpService};
+pub use smtp::{HeaderEnd, Letter, SmtpHandler, SmtpOptions, SmtpService};
 pub use submission::HeaderCompletion;
 pub use trace_recorder::{TraceRecorder, TraceRecorderOptions};
 pub use user_page::{

@@ -24,6 +24,7 @@ mod copies;
 mod forwards;
 mod future_release;
 mod header_end;
+mod letter;
 mod message;
 mod message_state;
 mod outgoing_copy;
@@ -56,6 +57,8 @@ use crate::relays::{Proxies, Relays};
 pub(crate) use automatic::AutomaticMessage;
 pub use connection::SmtpHandler;
 pub use header_end::HeaderEnd;
+pub use letter::Letter;
+pub(crate) use letter::system_author;
 pub(crate) use transaction::Transaction;
 
 /// Options of the SMTP service.

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cassmail_directory::{Destinations, Receiver};
-use cassmail_headers::date;
 use cassmail_mail::{Address, TlsNeed};
 use cassmail_store::directory::Quota;
 use cassmail_store::sets::{StoredCode, put_user_page_items, user_page_items};
 
 use super::{UserPageError, UserPageResult, UserPageService, UserSession, digest};
 use crate::administration::AdministrationError;
-use crate::smtp::AutomaticMessage;
+use crate::smtp::{AutomaticMessage, Letter};
 
 /// Maximum number of codes that an account sends in a day: they go to strangers.
 pub const MAX_CODES_PER_DAY: usize = 3;
@@ -30,13 +29,6 @@ pub struct PendingForward {
     pub target: Address,
     /// Whether the mailbox is to keep a copy.
     pub keeps_copy: bool,
-}
-
-/// The text of a code or a notice.
-struct Letter {
-    subject: &'static str,
-    /// With LF as line end.
-    body: String,
 }
 
 impl UserPageService {
@@ -118,7 +110,7 @@ impl UserPageService {
             session,
             &session.address,
             mailbox,
-            &Letter::notice(&forward),
+            &Letter::about_forward(&forward),
         )
         .await?;
         Ok(forward)
@@ -194,21 +186,13 @@ impl UserPageService {
         session: &UserSession,
         to: &Address,
         destinations: Destinations,
-        Letter { subject, body }: &Letter,
+        letter: &Letter,
     ) -> UserPageResult<bool> {
-        let (id, hostname) = (self.smtp.mint(), &self.smtp.options.hostname);
-        let (from, recipient) = (session.address.canonical(), to.canonical());
-        let date = date(self.smtp.clock.wall());
-        let encoding = if body.is_ascii() { "7bit" } else { "8bit" };
-        let text = format!(
-            "Return-Path: <>\nDate: {date}\nFrom: <{from}>\nTo: <{recipient}>\n\
-             Subject: {subject}\nMessage-ID: <{id}@{hostname}>\nAuto-Submitted: auto-generated\n\
-             MIME-Version: 1.0\nContent-Type: text/plain; charset=utf-8\n\
-             Content-Transfer-Encoding: {encoding}\n\n{body}"
-        );
+        let id = self.smtp.mint();
+        let from = session.address.canonical();
         let message = AutomaticMessage {
             id,
-            text: text.replace('\n', "\r\n").into(),
+            text: self.smtp.compose(id, &format!("<{from}>"), to, letter),
             to,
             destinations,
             signing_domain: from.domain(),
@@ -228,11 +212,11 @@ impl UserSession {
     }
 }
 
-/// Letters have no text of the user except addresses, so they are of no use for spam.
+/// These letters have no text of the user except addresses, so they are of no use for spam.
 impl Letter {
     fn with_code(own: &Address, code: &str) -> Self {
         Self {
-            subject: "Your code for forwarding mail to this address",
+            subject: "Your code for forwarding mail to this address".to_owned(),
             body: format!(
                 "The user of {own} wants to forward all their mail to you.\n\
                  If you agree, they have to enter this code within a day:\n\n    {code}\n\n\
@@ -242,10 +226,10 @@ impl Letter {
         }
     }
 
-    fn notice(forward: &PendingForward) -> Self {
+    fn about_forward(forward: &PendingForward) -> Self {
         let copy = if forward.keeps_copy { "a" } else { "no" };
         Self {
-            subject: "Your mail is now forwarded",
+            subject: "Your mail is now forwarded".to_owned(),
             body: format!(
                 "Your new mail is now forwarded to {target}.\n\
                  This mailbox keeps {copy} copy.\n\n\
