@@ -29,15 +29,23 @@ pub(crate) const MAX_DIRECTLY_LISTED: usize = 1000;
 /// message from the index: emptying a mailbox of 100,000 messages at once would take seconds.
 pub(crate) const MAX_REMOVALS_PER_STEP: usize = 500;
 
+const BEGIN: Verb = "receive a message";
+
 impl Maildrops for Embedded {
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
-        const VERB: Verb = "receive a message";
         Box::pin(async move {
-            drop(self.shared.snapshot(VERB)?);
+            let writer = self.begin_in_reserve(id).await?;
             if self.shared.is_full() {
                 let kind = ErrorKind::Unavailable(Reason::Full);
-                return Err(StoreError::new(kind, VERB));
+                return Err(StoreError::new(kind, BEGIN));
             }
+            Ok(writer)
+        })
+    }
+
+    fn begin_in_reserve(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
+        Box::pin(async move {
+            drop(self.shared.snapshot(BEGIN)?);
             let incoming_message = IncomingMessage::new(Arc::clone(&self.shared), id);
             Ok(Box::new(incoming_message) as Box<dyn MessageWriter>)
         })

@@ -23,6 +23,14 @@ pub trait Maildrops: Send + Sync {
     /// *Errors*: `Unavailable(Full)` when there is no room for messages. *Cancel*: nothing is left.
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>>;
 
+    /// Begins one of the few small messages that tell an administrator of a problem.
+    ///
+    /// *Promise*: that of [`Maildrops::begin`]. A store that counts as full may still take it, from
+    /// the space that it keeps free.
+    fn begin_in_reserve(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
+        self.begin(id)
+    }
+
     /// Lists the messages of an account, in the order of their ids.
     ///
     /// *Promise*: every message whose commit was acknowledged before the call and whose removal was
