@@ -44,8 +44,9 @@ pub use secret::{Secret, SecretError, check_secret_file, read_secret};
 pub use settings::{
     Acme, Admin, BareNewline, Cassandra, Codec, Dane, Directory, Dns, Embedded, GuessLimit,
     Identity, Inbound, InboundMode, Language, Limits, Listener, LocalPartCase, Log, LogFormat,
-    Login, Outbound, OutboundMode, Pop3, Retention, RetentionMode, Role, Route, SecondFactorMode,
-    Settings, Shutdown, Smarthost, SmarthostTls, Smtp, Store, StoreKind, Tls, Web,
+    Login, Notices, Outbound, OutboundMode, Pop3, Retention, RetentionMode, Role, Route,
+    SecondFactorMode, Settings, Shutdown, Smarthost, SmarthostTls, Smtp, Store, StoreKind, Tls,
+    Web,
 };
 pub use show::{ShownSettings, show};
 pub use value::{ByteSize, FileMode, FilePairs, HttpUrl, Interval, Replicas};

@@ -263,6 +263,8 @@ pub struct Settings {
     pub inbound: Inbound,
     /// `[quota]`.
     pub quota: Quota,
+    /// `[notices]`.
+    pub notices: Notices,
     /// `[trace]`.
     pub trace: Trace,
     /// `[limits]`.
@@ -316,6 +318,7 @@ impl Settings {
         let retention = Retention::read(reader);
         let inbound = Inbound::read(reader);
         let quota = Quota::read(reader);
+        let notices = Notices::read(reader);
         let trace = Trace::read(reader);
         let limits = Limits::read(reader);
         let login = Login::read(reader);
@@ -343,6 +346,7 @@ impl Settings {
             retention: retention?,
             inbound: inbound?,
             quota: quota?,
+            notices: notices?,
             trace: trace?,
             limits: limits?,
             login: login?,
@@ -589,6 +593,13 @@ table! {
         messages: Option<u32>,
         refused_for_good_after: Option<u32>,
         noted_every: Interval [Interval::seconds(1), Interval::minutes(60)],
+    }
+}
+
+table! {
+    /// `[notices]`.
+    Notices at "notices." {
+        to: Vec<Address>,
     }
 }
 

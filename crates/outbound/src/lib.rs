@@ -73,6 +73,7 @@ pub use control::queue_control::{QueueAction, hint_is_held_or_cancelled, hint_ma
 pub use control::queue_view::{DestinationState, DestinationSummary, QueueView};
 pub use cpu_work::CpuWork;
 pub use deliver::handler::OutboundHandler;
+pub use deliver::notices::{NoticeFate, NoticeResult, is_notice, mark_as_notice};
 pub use dns_check::{
     DnsCheck, DnsRecord, MxHost, PolicyHosting, RecipientRoute, RecordState, RouteHost, SrvPorts,
 };

@@ -26,6 +26,7 @@ use crate::control::counts::QueueCounts;
 use crate::control::node_status::OtherNodes;
 use crate::control::viewing::NextEntries;
 use crate::deliver::handler::OutboundHandler;
+use crate::deliver::notices::NoticeResults;
 use crate::enqueue::forwarding::Forwarder;
 use crate::enqueue::signing::MailSigner;
 use crate::events::OutboundEvents;
@@ -85,6 +86,7 @@ pub struct Outbound {
     pub(crate) changing_stops: tokio::sync::Mutex<()>,
     /// The latest statuses of the other nodes.
     pub(crate) other_nodes: Mutex<OtherNodes>,
+    pub(crate) notice_results: Mutex<NoticeResults>,
     pub(crate) tls_reports: TlsReports,
     /// Signs DSNs and TLS reports; none if nothing is signed.
     pub(crate) signer: Option<Arc<MailSigner>>,
@@ -170,6 +172,7 @@ impl Outbound {
             stops: Mutex::default(),
             changing_stops: tokio::sync::Mutex::default(),
             other_nodes: Mutex::default(),
+            notice_results: Mutex::default(),
             tls_reports,
             signer: context.signer,
             web: setup.web,

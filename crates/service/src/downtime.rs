@@ -152,6 +152,7 @@ impl SmtpService {
             signing_domain: postmaster.domain(),
             smarthost_sender: Some(&postmaster),
             tls: TlsNeed::Usual,
+            is_notice: false,
         };
         self.send_automatic(message).await
     }

@@ -10,6 +10,7 @@
 //! | where are forwards and their bounces accepted? | `smtp/forwards.rs` |
 //! | which mail is marked, greylisted or refused? | `inbound/decision.rs` |
 //! | who gets a vacation reply? | `smtp/vacation.rs`, `inbound/vacation_reply.rs` |
+//! | where do notices to administrators go? | `notices.rs` |
 //! | what becomes of mail from `sendmail`? | `pickup/` |
 //! | who gets a surrogate? | `surrogate.rs` |
 //! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
@@ -41,6 +42,7 @@ mod events;
 mod import;
 mod inbound;
 mod login;
+mod notices;
 mod old_server;
 mod pickup;
 mod policy;
@@ -79,6 +81,7 @@ pub use login::password::{
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;
 pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup};
+pub use notices::{NoticeMailer, NoticeRoute, NoticeRoutes};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
 };

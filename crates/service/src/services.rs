@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::{CacheTtl, DirectoryOptions, LocalPartCase};
-use cassmail_mail::{Clock, IdMinter};
+use cassmail_mail::{Address, Clock, IdMinter};
 use cassmail_outbound::{CpuWork, DnsCheck, MailSigner, Outbound, OutboundSetup, SigningOptions};
 use cassmail_store::Store;
 use cassmail_telemetry::Metrics;
@@ -29,6 +29,7 @@ use crate::login::LoginOptions;
 use crate::login::password::{PasswordError, PasswordOptions, ScramOptions};
 use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
+use crate::notices::NoticeMailer;
 use crate::old_server::OldMailboxes;
 use crate::policy::quota::{FullForLong, QuotaLimits, QuotaOptions, Quotas};
 use crate::policy::rate_limits::RateOptions;
@@ -66,6 +67,8 @@ pub struct ServiceOptions {
     pub pop3: Pop3Options,
     /// The message trace; none if it is off.
     pub trace: Option<TraceRecorderOptions>,
+    /// Who gets notices about problems of the server.
+    pub notice_addresses: Vec<Address>,
     /// How long the audit log is kept.
     pub audit: Duration,
     /// Sending to other servers, if the store has a queue.
@@ -82,6 +85,8 @@ pub struct Services {
     pub signer: Option<Arc<MailSigner>>,
     /// Compares the DNS with what mail needs; none if nothing is known of mail to other servers.
     pub dns_check: Option<Arc<DnsCheck>>,
+    /// Tells the administrators of problems.
+    pub notices: NoticeMailer,
     /// Lets users fetch mail.
     pub pop3: Arc<Pop3Service>,
     /// Changes domains, accounts and aliases.
@@ -133,6 +138,7 @@ impl Services {
         let admin = AdminServices::new(&shared, administration.clone(), &mail, &options)?;
 
         Ok(Self {
+            notices: NoticeMailer::new(mail.smtp.clone(), &options.notice_addresses),
             smtp: mail.smtp,
             outbound: mail.outbound,
             signer: mail.signer,
@@ -237,6 +243,7 @@ impl ServiceOptions {
                 node: hostname,
                 max_delay: Duration::from_secs(10),
             }),
+            notice_addresses: Vec::new(),
             audit: 400 * DAY,
             second_factor: SecondFactorOptions::default(),
             outbound: None,

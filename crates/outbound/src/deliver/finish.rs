@@ -8,6 +8,7 @@ use cassmail_mail::{Address, RecipientResult, UnixTime};
 use cassmail_store::queue::{Attempt, DuePosition, QueueEntry};
 use cassmail_store::{ErrorKind, Reason, StoreResult};
 
+use super::notices::is_notice;
 use super::outcome::{AttemptFacts, AttemptOutcome, QueueRules, Results};
 use crate::Outbound;
 use crate::dsn::message::DsnKind;
@@ -120,8 +121,13 @@ impl Outbound {
         facts: &AttemptFacts,
         moment: (UnixTime, u64),
     ) -> Option<(Arc<Attempt>, bool)> {
-        self.events.count_results(&results, &facts.server);
-        self.note_flow(entry, &results, facts);
+        // A notice must not change the status that it reports.
+        if is_notice(entry) {
+            self.keep_notice_results(entry.id.message, &results);
+        } else {
+            self.events.count_results(&results, &facts.server);
+            self.note_flow(entry, &results, facts);
+        }
         if let Some(account) = entry.account {
             // A user does not know the targets of an alias.
             if entry.forward().is_none() {

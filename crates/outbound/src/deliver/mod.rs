@@ -9,6 +9,7 @@ mod flow;
 pub(crate) mod handler;
 pub(crate) mod loopback;
 pub(crate) mod message_text;
+pub(crate) mod notices;
 pub(crate) mod open_attempt;
 pub(crate) mod outcome;
 pub(crate) mod tasks;

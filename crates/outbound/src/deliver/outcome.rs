@@ -11,6 +11,7 @@ use cassmail_mail::{
 use cassmail_smtp::client::{Capabilities, Extension};
 use cassmail_store::queue::{Attempt, DueEntry, DuePosition, EntryState, Notify, QueueEntry};
 
+use super::notices::is_notice;
 use super::verdict::Blame;
 use crate::queue::retry::{FIRST_RETRY_DELAY, MAX_RETRY_DELAY, RetryRule, released_at};
 
@@ -143,7 +144,7 @@ impl AttemptOutcome {
     /// Chooses the recipients for each kind of DSN, as NOTIFY asks (RFC 3461 5.2.5,
     /// RFC 3461 5.2.6).
     fn choose_dsns(&mut self, entry: &QueueEntry, facts: &AttemptFacts, rules: &QueueRules) {
-        if entry.state == EntryState::Cancelled(Notify::None) {
+        if entry.state == EntryState::Cancelled(Notify::None) || is_notice(entry) {
             return;
         }
         // The sender of forwarded mail may be forged, above all that of spam. They get no DSN about

@@ -145,6 +145,7 @@ pub fn services(
             keep: days(keep),
             node: crate::settings::hostname(settings).to_string(),
         }),
+        notice_addresses: settings.notices.to.clone(),
         audit: days(settings.admin.audit_days),
         inbound: inbound::options(settings, clock),
         signing: signing(settings, &outbound)?,

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cassmail_directory::{Destinations, Resolution};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{AccountId, Address, Delivery, Domain, MessageId, Owner, ReversePath, TlsNeed};
-use cassmail_outbound::store_generated_message;
+use cassmail_outbound::mark_as_notice;
 use cassmail_store::directory::AliasSenders;
 use cassmail_store::{StoreResult, Timeout};
 
@@ -30,6 +30,8 @@ pub(crate) struct AutomaticMessage<'a> {
     /// come back in a bounce.
     pub(crate) smarthost_sender: Option<&'a Address>,
     pub(crate) tls: TlsNeed,
+    /// Whether it tells an administrator of a problem: it causes no DSN, and a full store takes it.
+    pub(crate) is_notice: bool,
 }
 
 impl SmtpService {
@@ -75,6 +77,10 @@ impl SmtpService {
             let signed = outbound.signed_delivery(&destinations.remote, &text, message.tls, domain);
             remote = signed.await;
         }
+        if let Some(remote) = remote.as_mut().filter(|_| message.is_notice) {
+            mark_as_notice(remote, message.to);
+        }
+
         let mut sizer = SurrogateSizer::default();
         sizer.feed(&text);
         let owners = destinations.accounts.iter().map(|one| Owner {
@@ -93,7 +99,15 @@ impl SmtpService {
         if delivery.owners.is_empty() && remote.is_none() {
             return Ok(false);
         }
-        store_generated_message(&*self.store, id, text, delivery, STORE_TIMEOUT).await?;
+
+        let mut writer = if message.is_notice {
+            self.store.begin_in_reserve(id).await?
+        } else {
+            self.store.begin(id).await?
+        };
+        writer.write(text).await?;
+        let _receipt = writer.commit(delivery, STORE_TIMEOUT).await?;
+
         if let Some((outbound, remote)) = outbound.zip(remote) {
             outbound.accepted(id, now, &remote);
         }

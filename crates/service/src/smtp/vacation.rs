@@ -111,6 +111,7 @@ impl SmtpService {
             signing_domain: from.domain(),
             smarthost_sender: Some(&from),
             tls: transaction.needs(Needs::default()).tls,
+            is_notice: false,
         };
         Ok(self.send_automatic(message).await?.then_some(id))
     }

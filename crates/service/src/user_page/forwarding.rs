@@ -198,6 +198,7 @@ impl UserPageService {
             signing_domain: from.domain(),
             smarthost_sender: None,
             tls: TlsNeed::Usual,
+            is_notice: false,
         };
         Ok(self.smtp.send_automatic(message).await?)
     }

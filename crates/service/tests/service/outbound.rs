@@ -9,6 +9,7 @@ mod held_senders;
 mod hosts;
 mod local_users;
 mod nodes;
+mod notices;
 mod queue;
 pub(crate) mod remote_servers;
 mod reports;

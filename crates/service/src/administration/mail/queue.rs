@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Address, Domain, EntryId, MessageId, ReversePath, UnixTime};
-use cassmail_outbound::{Outbound, QueueAction, QueueView, hint_may_match_domain, original_sender};
+use cassmail_outbound::{
+    Outbound, QueueAction, QueueView, hint_may_match_domain, is_notice, original_sender,
+};
 use cassmail_store::StoreResult;
 use cassmail_store::directory::DomainAccess;
 use cassmail_store::queue::{DueEntry, DuePosition, EntryState, QueueEntry};
@@ -284,15 +286,15 @@ fn is_visible(entry: &QueueEntry, visible: &DomainAccess) -> bool {
     *visible == DomainAccess::All || owner(entry).is_some_and(|domain| visible.has(domain))
 }
 
-/// A forward belongs to the domain of its alias, not to that of its sender. Reports of this server
-/// belong to none of its domains.
+/// A forward belongs to the domain of its alias, not to that of its sender. Reports and notices
+/// of this server belong to none of its domains.
 pub(crate) fn owner(entry: &QueueEntry) -> Option<&Domain> {
     if let Some(forward) = entry.forward() {
         return Some(forward.alias.domain());
     }
     match &entry.reverse_path {
-        ReversePath::Mailbox(sender) => Some(sender.domain()),
-        ReversePath::Null => None,
+        ReversePath::Mailbox(sender) if !is_notice(entry) => Some(sender.domain()),
+        _ => None,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cassmail_mail::{Domain, EntryId};
-use cassmail_outbound::hint_is_held_or_cancelled;
+use cassmail_outbound::{hint_is_held_or_cancelled, is_notice};
 use cassmail_store::StoreResult;
 use cassmail_store::queue::EntryState;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -17,6 +17,9 @@ const MIN_DELAY: Duration = Duration::from_hours(4);
 
 /// Maximum number of due entries that are read to tell cancelled ones from held ones.
 const MAX_CANCELLED_READS: usize = 128;
+
+/// Maximum number of stuck entries that are read to find notices: those of ten days.
+const MAX_NOTICE_READS: usize = 120;
 
 /// A queue entry that is held or delayed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +70,20 @@ impl MailQueue {
             id,
             is_held,
         }))
+    }
+
+    /// The number of notices to administrators that have waited for four hours on this node.
+    pub async fn delayed_notices(&self) -> StoreResult<u64> {
+        let (mut ids, _) = self.stuck_candidates(PAGE_SIZE).await?;
+        ids.truncate(MAX_NOTICE_READS);
+
+        let reads = stream::iter(ids).map(|id| self.outbound.entry(id));
+        let entries: Vec<_> = reads.buffered(MAX_CONCURRENT_READS).try_collect().await?;
+        let notices = entries
+            .iter()
+            .flatten()
+            .filter(|entry| entry.state == EntryState::Active && is_notice(entry));
+        Ok(notices.count() as u64)
     }
 
     /// The number of entries that were just cancelled. Until they have left the queue, a view

@@ -1,0 +1,146 @@
+//! Delivers notices to the administrators. The status decides when one is due, and what it says.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use cassmail_directory::{Destinations, Resolution};
+use cassmail_mail::{Address, MessageId, TlsNeed};
+use cassmail_outbound::NoticeResult;
+use cassmail_store::StoreResult;
+
+use crate::smtp::{AutomaticMessage, Letter, SmtpService, system_author};
+
+/// Sends notices to the addresses of the setting `notices.to`.
+#[derive(Clone)]
+pub struct NoticeMailer {
+    smtp: Arc<SmtpService>,
+    addresses: Arc<[Address]>,
+}
+
+/// Where a notice goes at present.
+#[derive(Debug, Default)]
+pub struct NoticeRoutes {
+    /// The addresses that lead somewhere. No two have the same mailbox or remote address.
+    pub usable: Vec<NoticeRoute>,
+    /// The addresses that get nothing, each with the reason.
+    pub unusable: Vec<(Address, &'static str)>,
+    /// The first address of this server among them.
+    sender: Option<Address>,
+}
+
+/// A configured address, and where its mail goes.
+#[derive(Debug)]
+pub struct NoticeRoute {
+    /// The configured address.
+    pub address: Address,
+    /// Its mailboxes, and its targets at other servers.
+    pub destinations: Destinations,
+}
+
+impl NoticeMailer {
+    /// A mailer for these addresses, here or at other servers.
+    pub fn new(smtp: Arc<SmtpService>, addresses: &[Address]) -> Self {
+        Self {
+            smtp,
+            addresses: addresses.into(),
+        }
+    }
+
+    /// Whether any address is configured.
+    pub fn is_on(&self) -> bool {
+        !self.addresses.is_empty()
+    }
+
+    /// Looks up the configured addresses.
+    pub async fn routes(&self) -> StoreResult<NoticeRoutes> {
+        let directory = &self.smtp.directory;
+        let mut routes = NoticeRoutes::default();
+
+        for address in self.addresses.iter().cloned() {
+            let found = match directory.resolve(&address).await? {
+                Resolution::Found(destinations) => {
+                    routes.sender.get_or_insert_with(|| address.clone());
+                    Ok(destinations)
+                }
+                Resolution::NotLocal if directory.can_forward() => {
+                    Ok(Destinations::remote(address.clone()))
+                }
+                Resolution::NotLocal => Err("this server sends no mail to other servers"),
+                Resolution::Unknown => Err("the address does not exist"),
+                Resolution::Disabled => Err("the account or its domain is disabled"),
+            };
+            match found {
+                Ok(destinations) => routes.usable.push(NoticeRoute {
+                    address,
+                    destinations,
+                }),
+                Err(reason) => routes.unusable.push((address, reason)),
+            }
+        }
+
+        routes.remove_repetitions();
+        Ok(routes)
+    }
+
+    /// Stores a notice for one of the `routes`, whatever the quotas say, and returns its ID.
+    pub async fn send(
+        &self,
+        routes: &NoticeRoutes,
+        route: &NoticeRoute,
+        letter: &Letter,
+    ) -> StoreResult<MessageId> {
+        let sender = routes
+            .sender
+            .clone()
+            .or_else(|| self.own_postmaster())
+            .unwrap_or_else(|| route.address.clone())
+            .canonical();
+
+        let id = self.smtp.mint();
+        let message = AutomaticMessage {
+            id,
+            text: self
+                .smtp
+                .compose(id, &system_author(&sender), &route.address, letter),
+            to: &route.address,
+            destinations: route.destinations.clone(),
+            signing_domain: sender.domain(),
+            smarthost_sender: Some(&sender),
+            tls: TlsNeed::Usual,
+            is_notice: true,
+        };
+        self.smtp.send_automatic(message).await?;
+        Ok(id)
+    }
+
+    /// The result of the last attempt of this process to send a notice to another server.
+    pub fn last_result(&self, to: &Address) -> Option<NoticeResult> {
+        self.smtp.outbound.get()?.notice_result(to)
+    }
+
+    /// The postmaster of the default domain, or else of the hostname. Any other domain may be that
+    /// of a customer, who must get no reply that quotes a notice.
+    fn own_postmaster(&self) -> Option<Address> {
+        let of_host: Address = format!("postmaster@{}", self.smtp.options.hostname)
+            .parse()
+            .ok()?;
+        let name = of_host.local().clone();
+        self.smtp.logins.in_default_domain(name).or(Some(of_host))
+    }
+}
+
+impl NoticeRoutes {
+    fn remove_repetitions(&mut self) {
+        let mut mailboxes = HashSet::new();
+        let mut remote_addresses = HashSet::new();
+
+        self.usable.retain_mut(|route| {
+            let Destinations {
+                accounts, remote, ..
+            } = &mut route.destinations;
+            accounts.retain(|receiver| mailboxes.insert(receiver.account));
+            remote.retain(|address| remote_addresses.insert(address.canonical()));
+            !accounts.is_empty() || !remote.is_empty()
+        });
+    }
+}
