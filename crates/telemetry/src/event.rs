@@ -97,6 +97,8 @@ events! {
     RETENTION_FAILED = "retention.failed";
     /// The clock contradicts the time in the store, or agrees with it again.
     CLOCK_CHECKED = "clock.checked";
+    /// A notice to an administrator was stored, or could not be.
+    NOTICE_WRITTEN = "notice.written";
     /// The usage of a mailbox is unknown, so its mail is accepted.
     QUOTA_UNKNOWN = "quota.unknown";
     /// The message trace could not be written; cassmail will try again.

@@ -208,6 +208,8 @@ pub enum AttentionKind {
     MissingSecondFactors,
     /// Names: settings.
     NeedsRestart,
+    /// Names: addresses that should get notices, and do not.
+    UndeliverableNotices,
     /// Something could not be checked, so this list may be incomplete.
     NotChecked,
     /// A word of a later version.

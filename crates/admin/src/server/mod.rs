@@ -58,7 +58,9 @@ use cassmail_outbound::DnsCheck;
 use cassmail_service::administration::administrators::{AdminAccounts, AdminLogins, AuditLog};
 use cassmail_service::administration::mail::{LiveStatus, MailQueue};
 use cassmail_service::administration::search::TraceSearch;
-use cassmail_service::{Administration, Importer, RetentionWorker, Services, UserPageService};
+use cassmail_service::{
+    Administration, Importer, NoticeMailer, RetentionWorker, Services, UserPageService,
+};
 use cassmail_store::Health;
 
 pub use description::description;
@@ -138,6 +140,7 @@ pub(crate) struct Api {
     pub(crate) file_import: Arc<tokio::sync::Mutex<()>>,
     pub(crate) retention_worker: Arc<RetentionWorker>,
     pub(crate) trace_search: TraceSearch,
+    pub(crate) notices: NoticeMailer,
     pub(crate) queue: Option<MailQueue>,
     pub(crate) store_control: Arc<dyn StoreControl>,
     pub(crate) admins: AdminAccounts,
@@ -164,6 +167,7 @@ impl Api {
             file_import: Arc::default(),
             retention_worker: services.retention_worker,
             trace_search: services.trace_search,
+            notices: services.notices,
             queue: services.queue,
             store_control,
             admins: services.admins,
@@ -229,6 +233,8 @@ pub struct AdminServices {
     pub clock: Arc<dyn Clock>,
     /// Searches the message trace.
     pub trace_search: TraceSearch,
+    /// Tells the administrators of problems.
+    pub notices: NoticeMailer,
     /// The mail that waits for other servers; none if the store has no queue.
     pub queue: Option<MailQueue>,
     /// Has the sessions of the users' page.
@@ -252,6 +258,7 @@ impl AdminServices {
             public_port: None,
             clock: Arc::clone(&services.live_status.clock),
             trace_search: services.trace_search.clone(),
+            notices: services.notices.clone(),
             queue: services.outbound.clone().map(MailQueue::new),
             user_page: Arc::clone(&services.user_page),
         }

@@ -32,7 +32,9 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
     }
 
     let flow = mail_flow::of_nodes(&api, &reports);
-    let items = attention::of_scopes(&api, &[Scope::ServiceRead]).await;
+    let items = attention::of_scopes(&api, &[Scope::ServiceRead])
+        .await
+        .items;
     let (sentence, urgency) = mail_flow::headline(&api, &reports, &items);
 
     let last_run = |name| jobs.iter().find(|job| job.name == name)?.last_run.clone();

@@ -14,7 +14,9 @@ use super::dns_findings::{self, DnsFinding};
 use super::findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
-use super::{alerts, blocked_logins, cassandra, certificates, counted, disk, jobs, mail_flow};
+use super::{
+    alerts, blocked_logins, cassandra, certificates, counted, disk, jobs, mail_flow, notices,
+};
 use crate::api::jobs::JobOutcome;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
@@ -37,6 +39,13 @@ const HELD_WORDS: [&str; 2] = [
     "messages in the queue are held",
 ];
 
+/// Items, the worst first.
+pub(crate) struct ItemList {
+    pub(crate) items: Vec<AttentionItem>,
+    /// Whether the store has answered all checks. Otherwise a missing item proves nothing.
+    pub(crate) is_complete: bool,
+}
+
 /// The items that a login may see, the worst first.
 pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     let survey_age = if api.is_store_away() {
@@ -44,17 +53,17 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     } else {
         survey::refresh(api).await
     };
-    collect(api, by, survey_age).await
+    collect(api, by, survey_age).await.items
 }
 
-/// The items of these scopes, the worst first. No survey is made or started for them.
-pub(crate) async fn of_scopes(api: &Api, scopes: &[Scope]) -> Vec<AttentionItem> {
+/// The items of these scopes. No survey is made or started for them.
+pub(crate) async fn of_scopes(api: &Api, scopes: &[Scope]) -> ItemList {
     let mut by = Principal::owner();
     by.rights.scopes.retain(|scope| scopes.contains(scope));
     collect(api, &by, SurveyAge::Earlier).await
 }
 
-async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> Vec<AttentionItem> {
+async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> ItemList {
     let visible = &by.rights.domain_access;
     let is_of_server = *visible == DomainAccess::All;
     let mut list = Attention {
@@ -86,6 +95,7 @@ async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> Vec<Attent
         name_trash(api, by, &mut list.items);
     }
 
+    let is_complete = !checks.is_empty() && checks.iter().all(|(_, result)| result.is_ok());
     for (subject, result) in checks {
         if let Err(problem) = result {
             list.add_failed_check(subject, &problem.detail);
@@ -93,7 +103,10 @@ async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> Vec<Attent
     }
 
     list.items.sort_by_key(|item| (item.urgency, item.kind));
-    list.items
+    ItemList {
+        items: list.items,
+        is_complete,
+    }
 }
 
 /// Names the trash where disks fill: with it, fetching mail frees no space.
@@ -196,6 +209,11 @@ impl Attention<'_> {
         if is_of_server && may(Scope::ServiceRead) {
             checks.push(("The nodes", reports.clone().map(|all| self.nodes(all))));
             checks.push(("The jobs", self.jobs().await));
+            let undeliverable = notices::undeliverable_item(self.api).await;
+            checks.push((
+                "The notices",
+                undeliverable.map(|item| self.items.extend(item)),
+            ));
         }
         if may(Scope::QueueRead) {
             let queue = if is_of_server {

@@ -3,6 +3,7 @@
 //!
 //! Read first: `worker`, then `attention`.
 
+mod advice;
 mod alerts;
 pub(crate) mod attention;
 pub(crate) mod blocked_logins;
@@ -16,6 +17,7 @@ mod kept_survey;
 mod largest_trash;
 pub(crate) mod mail_flow;
 pub(crate) mod node_reports;
+pub(crate) mod notices;
 pub(crate) mod survey;
 pub(crate) mod traffic_history;
 mod worker;
@@ -44,6 +46,8 @@ pub struct StatusState {
     pub(crate) cassandra: Mutex<CassandraCondition>,
     traffic: Mutex<traffic_history::OwnTraffic>,
     samples: Mutex<alerts::Samples>,
+    /// `None` unless this process sends notices, and has looked for problems.
+    problems: Mutex<Option<notices::NodeProblems>>,
 }
 
 impl Default for StatusState {
@@ -56,6 +60,7 @@ impl Default for StatusState {
             cassandra: Mutex::default(),
             traffic: Mutex::default(),
             samples: Mutex::default(),
+            problems: Mutex::default(),
         }
     }
 }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
 use super::mail_flow;
+use super::notices::NodeProblems;
 use crate::api::limits::ThrottledInfo;
 use crate::api::status::MailFlow;
 use crate::server::{Api, ApiResult, told};
@@ -55,6 +56,8 @@ pub(crate) struct NodeReport {
     pub(crate) has_accepted: bool,
     /// The last reply, if the node has refused much mail since it last accepted any.
     pub(crate) repeated_refusal: Option<String>,
+    /// `None` if the node sends no notices.
+    pub(crate) problems: Option<NodeProblems>,
     pub(crate) throttled: Vec<ThrottledInfo>,
     /// The orders to unblock lines of `throttled` that the node had followed before it listed them.
     pub(crate) followed: Orders,
@@ -89,6 +92,7 @@ impl NodeReport {
             flow: mail_flow::of_nodes(api, &[]),
             has_accepted: api.monitoring.metrics.intake.has_accepted(api.now()),
             repeated_refusal: api.monitoring.metrics.intake.repeated_refusal(api.now()),
+            problems: api.monitoring.status.problems.lock().clone(),
             ..Self::default()
         }
     }
@@ -116,7 +120,8 @@ fn corrected(api: &Api, seconds: u64) -> u64 {
     seconds.saturating_add_signed(clock_error(api))
 }
 
-fn now(api: &Api) -> u64 {
+/// The time in seconds since 1970, by the clock of the cluster.
+pub(super) fn now(api: &Api) -> u64 {
     corrected(api, api.now())
 }
 

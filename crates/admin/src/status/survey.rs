@@ -85,6 +85,15 @@ pub(crate) enum SurveyAge {
 
 /// Makes the survey current if that is cheap. Otherwise starts one in the background, if it is due.
 pub(crate) async fn refresh(api: &Api) -> SurveyAge {
+    let age = refresh_if_cheap(api).await;
+    if age != SurveyAge::Current && is_due(api) {
+        api.monitoring.status.survey_wanted.notify_one();
+    }
+    age
+}
+
+/// Makes the survey current if that is cheap, and starts none in the background.
+pub(super) async fn refresh_if_cheap(api: &Api) -> SurveyAge {
     let status = &api.monitoring.status;
     // A command without a server has no background.
     let max_cost = api.server.as_ref().map(|_| MAX_COST_OF_CALL);
@@ -109,9 +118,6 @@ pub(crate) async fn refresh(api: &Api) -> SurveyAge {
 
     if status.survey.lock().last.is_none() {
         adopt_kept(api, max_cost).await;
-    }
-    if is_due(api) {
-        status.survey_wanted.notify_one();
     }
     match &status.survey.lock().last {
         Some(survey) if survey.is_partial => SurveyAge::Partial,

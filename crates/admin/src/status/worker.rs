@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::node_reports::Reporter;
+use super::notices::{self, Notifier};
 use super::{alerts, cassandra, dns_findings, log_failure, survey, traffic_history};
 use crate::server::Api;
 use crate::{AdminServices, Monitoring};
@@ -22,10 +23,12 @@ const DNS_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum time that a shutdown waits for the last writes.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Counts accounts, checks the DNS, saves the traffic, and exchanges reports with other nodes.
+/// Counts accounts, checks the DNS, saves the traffic, exchanges reports with other nodes, and
+/// sends notices.
 pub struct StatusWorker {
     api: Api,
     reporter: tokio::sync::Mutex<Reporter>,
+    notifier: tokio::sync::Mutex<Notifier>,
 }
 
 impl StatusWorker {
@@ -33,8 +36,11 @@ impl StatusWorker {
     pub fn new(services: AdminServices, monitoring: Monitoring) -> Self {
         let api = Api::new(services, Arc::clone(&monitoring.store_control), monitoring);
         api.monitoring.status.started_at.get_or_init(|| api.now());
-        let reporter = tokio::sync::Mutex::default();
-        Self { api, reporter }
+        Self {
+            api,
+            reporter: tokio::sync::Mutex::default(),
+            notifier: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Works until shutdown.
@@ -89,11 +95,17 @@ impl StatusWorker {
                 self.check_dns().await;
             }
         };
+        let notices = async {
+            loop {
+                clock.sleep(notices::CHECK_INTERVAL).await;
+                self.check_notices().await;
+            }
+        };
         // All of this work can be dropped at any point: its next run does the rest.
         tokio::select! {
             biased;
             _ = stopped.wait_for(|stopped| *stopped) => {}
-            _ = async { tokio::join!(cluster, traffic, survey, dns) } => {}
+            _ = async { tokio::join!(cluster, traffic, survey, dns, notices) } => {}
         }
         tokio::select! {
             biased;
@@ -139,6 +151,14 @@ impl StatusWorker {
     /// Checks the DNS records of all domains, unless any node has done that within a day.
     pub async fn check_dns(&self) {
         log_failure("check the DNS", dns_findings::check_if_due(&self.api).await);
+    }
+
+    /// Looks for problems, and sends a notice if one is due. Does nothing without addresses.
+    pub async fn check_notices(&self) {
+        if self.api.notices.is_on() {
+            let checked = Box::pin(self.notifier.lock().await.check(&self.api)).await;
+            log_failure("check whether a notice is due", checked);
+        }
     }
 
     /// Saves the traffic, and tells other nodes that this one has stopped on purpose.

@@ -24,6 +24,7 @@ mod mailboxes;
 mod messages;
 mod monitoring;
 mod mta_sts;
+mod notices;
 mod pages;
 mod preconditions;
 mod problems;

@@ -65,6 +65,10 @@ pub(crate) struct FakeStoreControl {
     pub(crate) free_disk_bytes: Mutex<Option<u64>>,
     pub(crate) used_disk_percent: Mutex<Option<u64>>,
     pub(crate) backups: Mutex<Vec<std::path::PathBuf>>,
+    /// Who gets notices; nobody by default.
+    pub(crate) notice_addresses: &'static [&'static str],
+    /// Tells apart the message IDs of processes on one store.
+    pub(crate) process_number: u64,
     pub(crate) is_ill: bool,
     /// Message traces are off.
     pub(crate) has_no_trace: bool,
@@ -400,7 +404,13 @@ impl TestApi {
         options.smtp.remote_recipients = store_control.remote_recipients.take();
         options.logins.ldap.clone_from(&store_control.ldap);
         options.second_factor = store_control.second_factor;
-        let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));
+        options.notice_addresses = store_control
+            .notice_addresses
+            .iter()
+            .map(|to| to.parse().unwrap())
+            .collect();
+        let node = NodeId::from_random(1 + store_control.process_number);
+        let ids = Arc::new(IdMinter::new(node));
         let services = Services::new(store.clone(), ids, manual.clone(), &metrics, options);
         let services = services.unwrap();
         let server = Arc::new(FakeServerControl::default());

@@ -5,7 +5,6 @@ use cassmail_admin::Client;
 use cassmail_admin::api;
 use cassmail_admin::api::cluster::{ClusterNode, DiskInfo};
 use cassmail_admin::api::jobs::JobRun;
-use cassmail_admin::api::status::{AttentionItem, AttentionKind};
 use cassmail_admin::api::traffic::{Period, TrafficQuery};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
@@ -60,22 +59,10 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
     for item in &attention {
         let (urgency, sentence) = (word(item.urgency), &item.sentence);
         let remedy = item.remedy.as_deref().unwrap_or_default();
-        let line = format!("{urgency}\t{sentence}\t{}\t{remedy}", names(item));
+        let line = format!("{urgency}\t{sentence}\t{}\t{remedy}", item.name_list());
         print::data(line.trim_end());
     }
     Ok(())
-}
-
-/// The names of an item that needs attention, and how many it does not name.
-fn names(item: &AttentionItem) -> String {
-    let named = item.names.len() as u64;
-    let more = item.total.saturating_sub(named);
-    // These items count messages, and name their destinations.
-    let is_of_queue = [AttentionKind::DelayedMail, AttentionKind::HeldMail].contains(&item.kind);
-    if named == 0 || more == 0 || is_of_queue {
-        return item.names.join(", ");
-    }
-    format!("{} and {more} more", item.names.join(", "))
 }
 
 /// The part of the answer that `traffic --json` prints.

@@ -187,6 +187,8 @@ item_sets! {
     /// An item for each queue entry that the last pass of a move has copied, or begun to copy.
     MovedEntries = "moved-entries", "the copied queue entries"
         { is_copied: false, is_rewritten: false, page_size: LARGE_PAGE_SIZE }
+    /// The problems that the administrators were told of, and the times of the last notices.
+    Notices = "notices", "the last notices" { is_copied: false }
     /// An item for each job, with its last run.
     JobRuns = "job-runs", "the runs of jobs" { is_copied: false, is_rewritten: false }
     /// An item for each domain whose DNS records are not known to be right.

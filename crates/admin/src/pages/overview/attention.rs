@@ -112,9 +112,12 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::ReceivingFails | Kind::SendingFails | Kind::FetchingFails | Kind::RefusedMail => {
             user.offer(&messages::SEARCH, "/messages")
         }
-        Kind::NotChecked | Kind::ExpiredMail | Kind::FailingPart | Kind::Alert | Kind::Unknown => {
-            None
-        }
+        Kind::NotChecked
+        | Kind::ExpiredMail
+        | Kind::FailingPart
+        | Kind::Alert
+        | Kind::UndeliverableNotices
+        | Kind::Unknown => None,
         Kind::StorageAway
         | Kind::StorageFull
         | Kind::StorageDegraded

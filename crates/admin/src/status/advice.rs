@@ -1,0 +1,69 @@
+//! Names and advice of an item as text, for those who have commands and no buttons.
+
+use crate::api::status::{AttentionItem, AttentionKind as Kind};
+
+impl AttentionItem {
+    /// Its names, and how many it does not name.
+    pub fn name_list(&self) -> String {
+        let names = self.names.join(", ");
+        let more = self.total.saturating_sub(self.names.len() as u64);
+        // These items count messages, and name their destinations.
+        let is_of_queue = matches!(self.kind, Kind::DelayedMail | Kind::HeldMail);
+        if self.names.is_empty() || more == 0 || is_of_queue {
+            return names;
+        }
+        format!("{names} and {more} more")
+    }
+
+    /// What to do about its kind, followed by its own remedy or cause.
+    pub fn advice(&self) -> impl Iterator<Item = &str> {
+        usual_advice(self.kind)
+            .into_iter()
+            .chain(self.remedy.as_deref())
+    }
+}
+
+/// `None` if the items of this kind say themselves what to do.
+fn usual_advice(kind: Kind) -> Option<&'static str> {
+    Some(match kind {
+        Kind::StorageAway | Kind::ReceivingFails | Kind::FetchingFails | Kind::FailingPart => {
+            "The log has the details: journalctl --unit cassmail"
+        }
+        Kind::StorageFull => "Senders try again for days, so nothing is lost if you act now.",
+        Kind::OutboundUnreachable => "Ask your provider to open port 25, or set up a smarthost.",
+        Kind::OutboundHeld => "Set outbound.mode to on, and restart the server.",
+        Kind::SendingFails => {
+            "Check the smarthost and its password, or the DNS records: cassmail outbound check"
+        }
+        Kind::StorageDegraded => "To see what is missing: cassmail cluster",
+        Kind::SilentNodes => "Start cassmail there, or check its network.",
+        Kind::HeldSenders => "Other servers reject their mail. Change the password first.",
+        Kind::DelayedMail | Kind::HeldMail => "To see why: cassmail queue",
+        Kind::FullMailboxes => "Have mail removed, or raise the quota: cassmail account quota set",
+        Kind::BlockedAccounts => "To see them: cassmail ban list",
+        Kind::FailedOrders => "To see why: cassmail certificate list",
+        Kind::ExpiringCertificates => "Put a new one in place, then: cassmail certificate reload",
+        Kind::SelfSignedCertificates => {
+            "Mail programs warn of it. Install a trusted one, then: cassmail certificate reload"
+        }
+        Kind::StoreErrors | Kind::FailedJobs => "To see the result: cassmail jobs",
+        Kind::ExpiredMail => "Ask your users to check whether such mail has arrived.",
+        Kind::InboundChecks => "To see the checks: cassmail inbound status",
+        Kind::DnsRecords => "To see what to publish: cassmail domain records DOMAIN",
+        Kind::DrainedNodes => "To end that, run there: cassmail node resume",
+        Kind::NoPostmaster => "Create an account or an alias postmaster@DOMAIN.",
+        Kind::AwaitedImports => "To import them: cassmail mailbox import",
+        Kind::MissingSecondFactors => "They are led to the set-up at their next login.",
+        Kind::NeedsRestart => "To apply them: systemctl restart cassmail",
+        Kind::UndeliverableNotices => "Correct notices.to, then: cassmail status --test-notice",
+        Kind::FailingCassandraNodes
+        | Kind::IncompleteReplicas
+        | Kind::FillingDisks
+        | Kind::OverdueRepair
+        | Kind::WrongClocks
+        | Kind::RefusedMail
+        | Kind::Alert
+        | Kind::NotChecked
+        | Kind::Unknown => return None,
+    })
+}

@@ -1,0 +1,168 @@
+//! The items of the status that cause notices, in the form in which nodes share them.
+
+use std::time::Duration;
+
+use cassmail_mail::Moment;
+use cassmail_store::directory::Scope;
+use serde::{Deserialize, Serialize};
+
+use super::running_nodes;
+use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
+use crate::server::{Api, ApiResult};
+use crate::status::node_reports::NodeReport;
+use crate::status::{attention, survey};
+
+/// The scopes with items about the server. The others would read accounts.
+const SCOPES: [Scope; 4] = [
+    Scope::ServiceRead,
+    Scope::QueueRead,
+    Scope::DomainsRead,
+    Scope::AdminsRead,
+];
+
+/// The time between two surveys of a small server, which find domains without a postmaster.
+const SURVEY_INTERVAL: Duration = Duration::from_hours(1);
+
+/// A search is followed by a rest of this many times its duration, which bounds its load.
+const REST_FACTOR: u32 = 100;
+
+/// Maximum rest. It is well below the time that a problem has to last.
+const MAX_REST: Duration = Duration::from_mins(2);
+
+/// An item as text, so that a node can pass on the kinds of later versions.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Problem {
+    /// The same for as long as the problem lasts, whatever its figures and names are.
+    pub(super) key: String,
+    pub(super) is_urgent: bool,
+    /// Whether it is over only when mail has been sent: a restart makes a node forget it.
+    pub(super) is_about_sending: bool,
+    pub(super) sentence: String,
+    pub(super) names: String,
+    pub(super) advice: Vec<String>,
+    /// In a cluster, the names of the nodes that have it.
+    pub(super) nodes: Vec<String>,
+}
+
+impl From<&AttentionItem> for Problem {
+    fn from(item: &AttentionItem) -> Self {
+        let kind = serde_json::to_value(item.kind).unwrap_or_default();
+        let kind = kind.as_str().unwrap_or_default();
+        // These two kinds collect problems that have nothing to do with each other.
+        let key = match item.kind {
+            Kind::Alert | Kind::FailingPart => format!("{kind} {}", item.sentence),
+            _ => kind.to_owned(),
+        };
+
+        Self {
+            key,
+            is_urgent: item.urgency == Urgency::Now,
+            is_about_sending: matches!(item.kind, Kind::SendingFails | Kind::OutboundUnreachable),
+            sentence: item.sentence.clone(),
+            names: item.name_list(),
+            advice: item.advice().map(str::to_owned).collect(),
+            nodes: Vec::new(),
+        }
+    }
+}
+
+/// What a node that sends notices tells the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NodeProblems {
+    /// The key of the process, which decides its turn.
+    pub(super) process: String,
+    problems: Vec<Problem>,
+    /// The notices in its queue that have waited for four hours.
+    delayed_notices: u64,
+}
+
+/// Whether items of this kind cause a notice. The others are only named in one.
+pub(super) fn causes_notice(kind: Kind) -> bool {
+    !kind.is_about_accounts() && !matches!(kind, Kind::UndeliverableNotices | Kind::NotChecked)
+}
+
+/// Looks for the problems that this node sees.
+#[derive(Default)]
+pub(super) struct ProblemSearch {
+    rests_until: Moment,
+    next_survey_at: Moment,
+    was_complete: bool,
+}
+
+impl ProblemSearch {
+    /// Puts the present problems into the report of this node. Returns whether the last search has
+    /// seen everything.
+    pub(super) async fn run_if_due(&mut self, api: &Api) -> bool {
+        if api.clock.now() >= self.next_survey_at && !api.is_store_away() {
+            survey::refresh_if_cheap(api).await;
+            self.next_survey_at = api.clock.now().after(SURVEY_INTERVAL);
+        }
+
+        let begun_at = api.clock.now();
+        if begun_at >= self.rests_until {
+            self.was_complete = search(api).await;
+            let rest = api.clock.now().since(begun_at).saturating_mul(REST_FACTOR);
+            self.rests_until = api.clock.now().after(rest.min(MAX_REST));
+        }
+        self.was_complete
+    }
+}
+
+/// Returns whether the store has answered all checks.
+async fn search(api: &Api) -> bool {
+    let mut list = attention::of_scopes(api, &SCOPES).await;
+    list.items.retain(|item| causes_notice(item.kind));
+    let delayed_notices = omit_delayed_notices(api, &mut list.items).await;
+
+    *api.monitoring.status.problems.lock() = Some(NodeProblems {
+        process: api.monitoring.status.process.clone(),
+        problems: list.items.iter().map(Problem::from).collect(),
+        delayed_notices: delayed_notices.unwrap_or_default(),
+    });
+    list.is_complete
+}
+
+/// Removes the item about delayed mail if that mail is only notices, or each would cause the next.
+/// Returns the number of those on this node.
+async fn omit_delayed_notices(api: &Api, items: &mut Vec<AttentionItem>) -> ApiResult<u64> {
+    let place = items.iter().position(|item| item.kind == Kind::DelayedMail);
+    let Some((place, queue)) = place.zip(api.queue.as_ref()) else {
+        return Ok(0);
+    };
+
+    let here = queue.delayed_notices().await?;
+    let others = running_nodes(api).await?;
+    let elsewhere: u64 = others
+        .iter()
+        .filter_map(|node| Some(node.problems.as_ref()?.delayed_notices))
+        .sum();
+    if items[place].total <= here + elsewhere {
+        items.remove(place);
+    }
+    Ok(here)
+}
+
+/// The problems of all nodes, the urgent ones first. One that several nodes have is there once.
+pub(super) fn of_nodes(nodes: &[NodeReport], is_cluster: bool) -> Vec<Problem> {
+    let mut merged: Vec<Problem> = Vec::new();
+    for node in nodes {
+        for problem in node.problems.iter().flat_map(|shared| &shared.problems) {
+            let is_same = |known: &Problem| {
+                known.sentence == problem.sentence && known.names == problem.names
+            };
+            let place = merged.iter().position(is_same).unwrap_or_else(|| {
+                merged.push(problem.clone());
+                merged.len() - 1
+            });
+            if is_cluster {
+                merged[place].nodes.push(node.name.clone());
+                merged[place].nodes.sort();
+            }
+        }
+    }
+
+    merged.sort_by_key(|problem| !problem.is_urgent);
+    merged
+}
