@@ -73,6 +73,10 @@ fn run(cli: Cli) -> Outcome {
         }
         Command::Inbound(command) => call(target, commands::inbound::run, command),
         Command::Relay(command) => call(target, commands::relay::run, command),
+        Command::Status(args) if args.check => commands::monitoring::check(target, args.json),
+        Command::Status(args) if args.test_notice => {
+            commands::monitoring::test_notice(target, args.json)
+        }
         Command::Status(args) => call(target, commands::status::status, args),
         Command::Traffic(args) => call(target, commands::status::traffic, args),
         Command::Jobs(args) => call(target, commands::status::jobs, args),

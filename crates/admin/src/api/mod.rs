@@ -33,6 +33,7 @@ pub mod messages;
 pub mod monitoring;
 pub mod mta_sts;
 pub mod nodes;
+pub mod notices;
 pub mod overviews;
 pub mod queue;
 pub mod quota;

@@ -29,6 +29,7 @@ mod messages;
 mod monitoring;
 mod mta_sts;
 mod nodes;
+mod notices;
 mod open_lists;
 mod overviews;
 mod queue;
@@ -119,6 +120,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         restores::serve,
         nodes::serve,
         status::serve,
+        notices::serve,
         cluster::serve,
         monitoring::serve,
         description::serve,

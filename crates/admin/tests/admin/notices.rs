@@ -365,3 +365,17 @@ async fn a_check_costs_the_same_with_many_accounts() {
 
     assert_eq!(costs[0], costs[1]);
 }
+
+#[tokio::test]
+async fn a_test_notice_says_what_became_of_it_for_each_address() {
+    let site = Site::with_addresses(&[POSTMASTER, "nobody@here.example"]).await;
+
+    let test = site.api().post("/v1/notices/test", &json!({})).await.json();
+
+    assert_eq!(test["recipients"][0]["outcome"], "delivered");
+    assert_eq!(
+        test["recipients"][1]["detail"],
+        "the address does not exist"
+    );
+    assert_one(&site.fetch().await, &["Subject: mx1: Test notice"]);
+}

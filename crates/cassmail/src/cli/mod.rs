@@ -50,7 +50,7 @@ pub(crate) use moving::{
 pub(crate) use queue::{QueueArgs, QueueCommand, QueueFilterArgs, QueueSelection};
 pub(crate) use search::{AccountFilterArgs, AccountOrder, BulkCommand, SearchArgs};
 pub(crate) use server::{BanCommand, CertificateCommand, NodeCommand, SessionCommand, Shell};
-pub(crate) use status::{StatusArgs, TrafficArgs, TrafficPeriod};
+pub(crate) use status::{JsonArgs, StatusArgs, TrafficArgs, TrafficPeriod};
 pub(crate) use store_name::StoreName;
 pub(crate) use trash::TrashCommand;
 
@@ -131,9 +131,9 @@ pub(crate) enum Command {
     /// Show how much mail all nodes have received, rejected, sent and delivered by POP3
     Traffic(TrafficArgs),
     /// List background jobs: name, last run, outcome, result, next run
-    Jobs(StatusArgs),
+    Jobs(JsonArgs),
     /// Show the data centers with their nodes, and what a reply of 250 means now
-    Cluster(StatusArgs),
+    Cluster(JsonArgs),
     /// List nodes, and drain this one
     #[command(subcommand)]
     Node(NodeCommand),

@@ -4,6 +4,20 @@ use clap::{Args, ValueEnum};
 
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct StatusArgs {
+    /// For monitoring: print only the problems of the server, and exit with 0 if there is none, 1
+    /// for "soon", 2 for "now" or a server that does not answer
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Send a test message to the addresses of notices.to, and show what became of it
+    #[arg(long, conflicts_with = "check")]
+    pub(crate) test_notice: bool,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct JsonArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

@@ -22,6 +22,7 @@ pub(crate) mod ldap;
 mod local_store;
 pub(crate) mod mailbox;
 pub(crate) mod message;
+pub(crate) mod monitoring;
 mod output;
 pub(crate) mod owner_process;
 mod password;

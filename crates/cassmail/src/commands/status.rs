@@ -13,7 +13,7 @@ use serde_json::json;
 use super::api::{call, parse, unexpected};
 use super::output::{moment, only_if, prefixed, print_json, print_list, word};
 use super::sizes::{number, size};
-use crate::cli::{StatusArgs, TrafficArgs, TrafficPeriod};
+use crate::cli::{JsonArgs, StatusArgs, TrafficArgs, TrafficPeriod};
 
 /// Runs `status`.
 pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
@@ -107,7 +107,7 @@ pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
 }
 
 /// Runs `jobs`.
-pub(crate) async fn jobs(client: &Client, args: StatusArgs) -> Outcome {
+pub(crate) async fn jobs(client: &Client, args: JsonArgs) -> Outcome {
     let jobs = call(client, &api::jobs::LIST, [], &()).await?;
     print_list(&jobs, args.json, |job| {
         let last = job.last_run.as_ref().map_or("has not run".into(), job_run);
@@ -118,7 +118,7 @@ pub(crate) async fn jobs(client: &Client, args: StatusArgs) -> Outcome {
 }
 
 /// Runs `cluster`.
-pub(crate) async fn cluster(client: &Client, args: StatusArgs) -> Outcome {
+pub(crate) async fn cluster(client: &Client, args: JsonArgs) -> Outcome {
     let cluster = call(client, &api::cluster::SHOW, [], &()).await?;
     if args.json {
         print_json(&cluster);

@@ -162,6 +162,7 @@ mod tests {
         "POST mailboxes/*/trash/empty",
         "POST trash/empty",
         "POST queue/actions",
+        "POST notices/test",
         // A single item, like a relay. A run sets it once, so that each removal has a known
         // promise.
         "PUT trash",
