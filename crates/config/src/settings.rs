@@ -600,6 +600,7 @@ table! {
     /// `[notices]`.
     Notices at "notices." {
         to: Vec<Address>,
+        quota_warning: bool,
     }
 }
 

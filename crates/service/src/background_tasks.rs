@@ -98,6 +98,9 @@ impl Services {
         if let Some(expiry) = self.smtp.store.queue().and_then(Queue::expiry) {
             periodic.push(tokio::spawn(Arc::clone(&self.smtp).watch_downtime(expiry)));
         }
+        if self.quotas.warns_users() {
+            periodic.push(tokio::spawn(Arc::clone(&self.smtp).run_quota_warnings()));
+        }
         if let Some(signer) = self.signer.clone() {
             periodic.push(tokio::spawn(async move { signer.run().await }));
         }

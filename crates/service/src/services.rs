@@ -210,6 +210,7 @@ impl ServiceOptions {
             quotas: QuotaOptions {
                 standard: QuotaLimits::default(),
                 reject_permanently: FullForLong::After(DAY),
+                warns_users: false,
                 write_interval: Duration::from_secs(10),
                 seed: node,
                 capacity: 100,

@@ -99,6 +99,8 @@ events! {
     CLOCK_CHECKED = "clock.checked";
     /// A notice to an administrator was stored, or could not be.
     NOTICE_WRITTEN = "notice.written";
+    /// A mailbox has got a warning that it is nearly full, or could not get it.
+    QUOTA_WARNED = "quota.warned";
     /// The usage of a mailbox is unknown, so its mail is accepted.
     QUOTA_UNKNOWN = "quota.unknown";
     /// The message trace could not be written; cassmail will try again.

@@ -317,6 +317,7 @@ fn quota_options(settings: &Settings) -> Outcome<QuotaOptions> {
             Some(days) => FullForLong::After(Duration::from_secs(u64::from(days) * 24 * 60 * 60)),
             None => FullForLong::Never,
         },
+        warns_users: settings.notices.quota_warning,
         write_interval: quota.noted_every.0,
         seed: random()?,
         capacity: settings.limits.remembered as usize,

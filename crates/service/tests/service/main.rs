@@ -32,6 +32,7 @@ mod pickup;
 mod poll_cost;
 mod pop3;
 mod quota;
+mod quota_warnings;
 mod relays;
 mod remote;
 mod removals;

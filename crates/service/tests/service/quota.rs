@@ -17,7 +17,7 @@ const BOB: &str = "bob@here.example";
 const CAROL: &str = "carol@here.example";
 const MESSAGE: &str = "Subject: hello\r\n\r\nIt works.\r\n";
 
-fn messages(max: u64) -> QuotaChange {
+pub(crate) fn messages(max: u64) -> QuotaChange {
     QuotaChange {
         messages: Some(Some(Bound::from(max))),
         octets: None,
@@ -76,7 +76,7 @@ async fn empty(node: &TestNode, who: &str) {
 }
 
 /// A store that knows the exact usage, and one where it is estimated.
-fn stores() -> [MemoryStore; 2] {
+pub(crate) fn stores() -> [MemoryStore; 2] {
     [MemoryStore::new(), MemoryStore::shared()]
 }
 

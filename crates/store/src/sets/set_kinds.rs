@@ -213,6 +213,8 @@ item_sets! {
     /// An item for each imported message of a mailbox and each source that has it.
     ImportOrigins(id: AccountId) = "import-origins/{id}", "the origins of imported messages"
         { is_rewritten: false, page_size: LARGE_PAGE_SIZE }
+    /// The last warning that a mailbox has got about its quota.
+    QuotaWarning(id: AccountId) = "quota-warning/{id}", "the last quota warning" {}
     /// An item for each session and each forward code of an account on the users' page.
     UserPage(id: AccountId) = "user-page/{id}", "the sessions of the users' page"
         { is_copied: false }

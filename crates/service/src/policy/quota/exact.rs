@@ -14,7 +14,7 @@ use super::{IncomingCopy, Quotas, ReservedRoom, RoomCheck, entry};
 #[derive(Debug, Default)]
 pub(super) struct ExactMailbox {
     /// The limits at the last call.
-    limits: QuotaLimits,
+    pub(super) limits: QuotaLimits,
     /// The usage when the store was last asked, and what was reserved since.
     used: Usage,
     /// Messages that are being stored.

@@ -21,8 +21,9 @@ mod exact;
 mod listed_sizes;
 mod recount;
 mod rule;
+mod warning;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,6 +48,8 @@ pub struct QuotaOptions {
     pub standard: QuotaLimits,
     /// When mail for a full mailbox is rejected permanently.
     pub reject_permanently: FullForLong,
+    /// Whether a mailbox that is nearly full gets a warning.
+    pub warns_users: bool,
     /// How often this node writes the counts that logins and removals have made.
     pub write_interval: Duration,
     /// Seeds the chance by which mailboxes are counted; each process needs its own.
@@ -85,6 +88,8 @@ pub struct Quotas {
     estimates: Mutex<HashMap<AccountId, UsageEstimate>>,
     /// For a store that knows it.
     exact: Mutex<HashMap<AccountId, ExactMailbox>>,
+    /// The mailboxes that have just got or refused mail, and may need a warning.
+    nearly_full: Mutex<BTreeMap<AccountId, QuotaLimits>>,
 }
 
 /// The room that is reserved for messages while they are being stored.
@@ -137,6 +142,7 @@ impl Quotas {
             options,
             estimates: Mutex::default(),
             exact: Mutex::default(),
+            nearly_full: Mutex::default(),
         }
     }
 
@@ -331,11 +337,15 @@ impl Quotas {
     pub async fn counted(&self, receiver: Receiver) -> Result<QuotaUsage, StoreError> {
         let account = receiver.account;
         let limits = self.limits(receiver.quota);
-        let used = match self.store.exact_usage(account) {
-            Some(exact) => exact.await?,
-            None => self.count(account, limits).await?,
-        };
+        let used = self.exact_count(account, limits).await?;
         self.usage_under(account, limits, Some(used)).await
+    }
+
+    async fn exact_count(&self, account: AccountId, limits: QuotaLimits) -> StoreResult<Usage> {
+        match self.store.exact_usage(account) {
+            Some(exact) => exact.await,
+            None => self.count(account, limits).await,
+        }
     }
 
     /// Writes new counts now and then, until it is dropped; call [`Quotas::flush`] afterwards.
@@ -370,6 +380,9 @@ impl Quotas {
             Some(exact) => self.judge_exactly(exact, incoming, reserved).await,
             None => self.judge_by_estimate(incoming, reserved).await,
         };
+        if let Ok(RoomCheck::No(_)) = judged {
+            self.note_if_nearly_full(receiver.account);
+        }
         judged.unwrap_or_else(|error| {
             self.log_unknown(&error);
             self.with_reserved(receiver.account, |mailbox| mailbox.reserve(reserved));
@@ -434,6 +447,7 @@ impl Reservation {
                     mailbox.release(message);
                 }
             });
+            self.quotas.note_if_nearly_full(account);
         }
     }
 }

@@ -76,6 +76,14 @@ impl QuotaLimits {
         }
     }
 
+    /// The used share of the fullest limit, rounded down.
+    pub(super) fn used_percent(self, used: Usage) -> u64 {
+        self.each(used)
+            .filter_map(|(used, max)| used.saturating_mul(100).checked_div(max))
+            .max()
+            .unwrap_or(0)
+    }
+
     /// Whether 19 twentieths of a limit are used, which counts as being full for long: the last
     /// octets of a large limit are seldom used up.
     pub(super) fn are_as_good_as_reached(self, used: Usage) -> bool {
