@@ -16,6 +16,8 @@ start() {
     # The file of a server that has failed would end the wait below too early.
     rm -f "$number"
     install -d -m 0750 -o cassmail -g cassmail /run/cassmail
+    # Most tests count messages, and some take long enough to get a notice.
+    [ -e /run/wants-notices ] || export CASSMAIL_NOTICES__TO='[]'
     # As the unit says: this user, and one privilege.
     setsid sh -c 'echo $$ > "$0"; exec "$@"' "$number" \
         setpriv --reuid "$(value User)" --regid "$(value Group)" --init-groups \

@@ -64,6 +64,13 @@ pub(super) fn text(
          # Forged mail is marked; the most doubtful mail is greylisted or refused.\n\
          mode = \"enforce\"\n\
          \n\
+         [notices]\n\
+         # Who is told of problems. Add an address at another server, too. To try it:\n\
+         #     sudo cassmail status --test-notice\n\
+         to = [\"postmaster@{domain}\"]\n\
+         # Users are told when their mailbox is nearly full.\n\
+         quota_warning = true\n\
+         \n\
          [login]\n\
          # Shorter passwords are refused, also in imports and by the API.\n\
          min_password_length = {ADVISED_PASSWORD_LENGTH}\n\
@@ -144,6 +151,12 @@ mod tests {
         assert_eq!(domain.as_str(), "b\u{fc}cher.example");
         assert_eq!(identity.data_dir, Path::new(DATA_FOLDER));
         assert_eq!(loaded.settings.login.min_password_length, Some(8));
+        let notices = &loaded.settings.notices;
+        assert_eq!(
+            notices.to,
+            ["postmaster@b\u{fc}cher.example".parse().unwrap()]
+        );
+        assert!(notices.quota_warning);
         let key = loaded.settings.tls.key.as_deref();
         assert_eq!(key, Some(Path::new("/etc/cassmail/b.pem")));
         let defaults = load(None, []).unwrap();
