@@ -99,9 +99,9 @@ pub(super) fn copyright() -> Result<String> {
 /// A unit of `deploy`, which is for a program that was installed by hand.
 fn unit(name: &str) -> Result<String> {
     let unit = read(&format!("deploy/{name}"))?;
-    let by_hand = "ExecStart=/usr/local/bin/";
+    let by_hand = "=/usr/local/bin/";
     ensure!(unit.contains(by_hand), "the unit starts another program");
-    Ok(unit.replace(by_hand, "ExecStart=/usr/bin/"))
+    Ok(unit.replace(by_hand, "=/usr/bin/"))
 }
 
 /// Adds the copyright and the changelog, which Debian requires of each package.

@@ -19,3 +19,4 @@ mod public_ports;
 mod reload;
 pub(crate) mod serve;
 mod signals;
+mod systemd;

@@ -25,7 +25,7 @@ use super::pickup::{self, PickupThread};
 use super::process_control::{ProcessControl, ReloadRequests};
 use super::reload::{Reloadable, Reloader, watch_certificates};
 use super::signals::{SignalAction, Signals};
-use super::{domain_advice, old_servers};
+use super::{domain_advice, old_servers, systemd};
 use crate::data_folder;
 use crate::exit::{Failure, Outcome};
 use crate::runtime::{admin_runtime, runtime};
@@ -54,6 +54,9 @@ pub fn serve(target: &Target, how: ServeArgs) -> Outcome {
     let admin_runtime = admin_runtime()?;
 
     let served = runtime.block_on(open_and_serve(target, how, signals, admin_runtime.handle()));
+    if let Err(failure) = &served {
+        systemd::set_status(&failure.reason());
+    }
 
     // Blocking tasks, such as opening a store, could continue for hours after a signal. Do not wait
     // for them: they end with the process.
@@ -103,6 +106,11 @@ async fn open_and_serve(
     if let Some(folder) = &settings.identity.run_dir {
         data_folder::prepare(folder)?;
     }
+
+    systemd::set_status(match settings.store.kind {
+        StoreKind::Cassandra => "connecting to Cassandra",
+        StoreKind::Embedded | StoreKind::Memory => "opening the store",
+    });
     let opening = Box::pin(wiring::open_store(settings, mode.missing_schema()));
     let Some(opened) = signals.unless_stopped(opening).await else {
         // Opening can be aborted at any point, as by a loss of power: the next start does it again.
@@ -308,6 +316,8 @@ async fn serve_store(
     };
 
     let pickup = PickupThread::start(settings, &startup.services);
+    systemd::report_ready();
+
     let mut fault = None;
     let shutdown = server.shutdown();
     server

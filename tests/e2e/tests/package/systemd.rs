@@ -39,6 +39,68 @@ fn boot(machine: &DebianMachine) {
     machine.typed(BOOT);
 }
 
+/// Runs lines of a shell on the booted machine. `soon` waits until a command succeeds, and `fails`
+/// expects that one does not.
+#[track_caller]
+fn in_container(machine: &DebianMachine, lines: &str) -> String {
+    machine.typed(&format!(
+        "nsenter --all --target $(pgrep -xo systemd) sh -eux << 'END'
+        soon() {{ timeout 120 sh -c \"until $1; do sleep 0.5; done\"; }}
+        fails() {{ if \"$@\"; then exit 1; fi; }}
+        {lines}\nEND"
+    ))
+}
+
+#[test]
+fn systemctl_succeeds_only_if_the_server_does() {
+    let Some(machine) = DebianMachine::with_program("systemd") else {
+        return;
+    };
+    machine.install();
+    machine.typed(&format!("{SETUP} --no-start"));
+    boot(&machine);
+
+    in_container(
+        &machine,
+        &format!(
+            "file=/etc/cassmail/cassmail.toml
+        cp $file /run/good.toml
+        systemctl start cassmail
+
+        echo 'max_sise = 3' >> $file
+        fails systemctl reload cassmail
+        echo 'Subject: typo' | {CURL} smtps://mail.clinic.example --crlf -T - \
+            --mail-from ann@clinic.example --mail-rcpt ann@clinic.example
+        fails systemctl restart cassmail
+        soon 'journalctl -u cassmail | grep max_sise'
+
+        cat /run/good.toml > $file
+        for round in 1 2 3; do
+            systemctl restart cassmail
+            {CURL} pop3s://mail.clinic.example/1 | grep typo
+        done
+        systemctl reload cassmail
+
+        mv /etc/cassmail/fullchain.pem /run
+        fails systemctl reload cassmail
+        mv /run/fullchain.pem /etc/cassmail"
+        ),
+    );
+
+    // A Cassandra that is away fails the command, and the attempts continue.
+    in_container(
+        &machine,
+        "cd /etc/cassmail
+        head -c 24 /dev/urandom | base64 | install -o cassmail -m 600 /dev/stdin secret
+        sed -i 's|^.login.$|&\\nsalt_secret_file = \"/etc/cassmail/secret\"|' cassmail.toml
+        printf '%s\\n' [store] 'kind = \"cassandra\"' 'secret_file = \"/etc/cassmail/secret\"' \
+            'cassandra.contact_points = [\"127.0.0.1:9042\"]' >> cassmail.toml
+        fails systemctl restart cassmail
+        soon 'systemctl show -p StatusText cassmail | grep \"failed to connect to Cassandra\"'
+        soon '[ $(systemctl show --value -p NRestarts cassmail) -gt 6 ]'",
+    );
+}
+
 #[test]
 fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
     let Some(machine) = DebianMachine::with_program("systemd") else {
@@ -55,15 +117,10 @@ fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
 
     boot(&machine);
 
-    let in_container = |lines: &str| {
-        machine.typed(&format!(
-            "nsenter --all --target $(pgrep -xo systemd) sh -eux << 'END'
-            soon() {{ timeout 120 sh -c \"until $1; do sleep 0.5; done\"; }}
-            {lines}\nEND"
-        ))
-    };
-    in_container(&format!(
-        "soon 'journalctl -u cassmail | grep service.started'
+    in_container(
+        &machine,
+        &format!(
+            "soon 'journalctl -u cassmail | grep service.started'
         cassmail status | grep '^now.*0.0.0.0:80'
         journalctl -u cassmail -p warning | grep 0.0.0.0:80
         echo 'Subject: booted' | {CURL} smtps://mail.clinic.example --crlf -T - \
@@ -74,9 +131,10 @@ fn mail_flows_after_a_boot_at_which_a_web_server_gets_port_80_first() {
         systemctl stop apache2
         soon '! cassmail status | grep :80'
         curl --silent --include http://localhost/ | grep 308"
-    ));
+        ),
+    );
     assert_eq!(
-        in_container("systemctl show --value -p NRestarts cassmail"),
+        in_container(&machine, "systemctl show --value -p NRestarts cassmail"),
         "0\n"
     );
 }

@@ -4,7 +4,7 @@
 use crate::file::Unit;
 
 /// Settings that do not change the file system.
-const OTHERS: [&str; 30] = [
+const OTHERS: [&str; 31] = [
     "AmbientCapabilities",
     "CapabilityBoundingSet",
     "ExecReload",
@@ -32,6 +32,7 @@ const OTHERS: [&str; 30] = [
     "StateDirectoryMode",
     "SystemCallArchitectures",
     "SystemCallFilter",
+    "TimeoutStartSec",
     "TimeoutStopSec",
     "Type",
     "User",
