@@ -1,5 +1,5 @@
 //! Checks `deploy`: alerts and panels use only existing metrics, and each alert has its section in
-//! `docs/manual/alerts.md`.
+//! `docs/manual/alerts.md`, and its metrics on the dashboard.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,6 +25,7 @@ pub(super) fn faults() -> Result<Vec<String>> {
     let there = documented(&metrics);
     let mut faults = unknown(RULES, &rules, &there);
     faults.extend(unknown(DASHBOARD, &dashboard, &there));
+    faults.extend(without_panel(&rules, &dashboard));
     faults.extend(unexplained(&rules, &runbook));
     if let Err(error) = serde_json::from_str::<serde_json::Value>(&dashboard) {
         faults.push(format!("{DASHBOARD}: {error}"));
@@ -46,6 +47,15 @@ fn unknown(path: &str, text: &str, there: &BTreeSet<&str>) -> Vec<String> {
     let unknown: BTreeSet<_> = named(text).filter(|name| !is_there(name)).collect();
     let fault = |name| format!("{path}: there is no metric {name}");
     unknown.into_iter().map(fault).collect()
+}
+
+/// The metrics that an alert uses, and no panel.
+fn without_panel(rules: &str, dashboard: &str) -> Vec<String> {
+    let used: BTreeSet<_> = named(rules).collect();
+    let shown: BTreeSet<_> = named(dashboard).collect();
+    used.difference(&shown)
+        .map(|name| format!("{DASHBOARD}: no panel shows {name}, which an alert uses"))
+        .collect()
 }
 
 /// Words that look like metrics of cassmail.
@@ -92,6 +102,12 @@ mod tests {
             unknown("f", text, &there),
             ["f: there is no metric cassmail_y_total"]
         );
+    }
+
+    #[test]
+    fn a_metric_of_an_alert_without_a_panel_is_found() {
+        let faults = without_panel("cassmail_x + cassmail_y", "max(cassmail_x)");
+        assert!(matches!(&faults[..], [fault] if fault.contains("cassmail_y")));
     }
 
     #[test]
