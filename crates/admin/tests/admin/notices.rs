@@ -319,7 +319,7 @@ async fn attempts_that_the_store_refuses_do_not_count_against_the_limit() {
     site.api().script.fail(At::Every(Verb::Begin), full);
     assert_none(&site.pass(60).await);
 
-    site.api().script.clear();
+    site.api().script.restart();
 
     assert_one(&site.pass(3).await, &["The disk"]);
 }

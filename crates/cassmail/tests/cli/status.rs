@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use crate::directory::{ALONE, SERVED};
+use crate::directory::{ALONE, IN_MEMORY, SERVED, add};
 use crate::run::{ServerFolder, talk};
 
 /// The beginning of the item that a test gets if the disk of its machine is nearly full.
-pub(crate) const OWN_DISK: &str = "The disk of the data folder is ";
+const OWN_DISK: &str = "The disk of the data folder is ";
 
 /// Offers a message for bob; returns the replies.
 fn send(server: &mut ServerFolder) -> String {
@@ -103,4 +103,57 @@ fn one_machine_is_a_node_only_while_its_server_runs() {
     let version = env!("CARGO_PKG_VERSION");
     let running = format!("{PROMISE}node\tmx.here.example\t{version}\talive\tstarted ");
     assert!(output(&server, "cluster").starts_with(&running));
+}
+
+#[test]
+fn a_check_exits_with_the_worst_problem_of_the_server() {
+    let mut server = IN_MEMORY.furnished();
+    output(&server, "account quota set bob@here.example --messages 1");
+    send(&mut server);
+
+    let warning = server.run(&["status", "--check"]);
+    assert_eq!(warning.code, Some(1), "{warning:?}");
+    assert!(
+        warning
+            .stdout
+            .starts_with("soon\t1 domain has no working postmaster.")
+    );
+
+    add(&server, "postmaster@here.example");
+    assert!(output(&server, "status").contains("\nnow\t1 mailbox is full"));
+    assert_eq!(output(&server, "status --check"), "Mail is flowing.\n");
+
+    server.stop();
+    assert_eq!(server.run(&["status", "--check"]).code, Some(2));
+}
+
+#[test]
+fn a_test_notice_arrives_although_the_disk_is_full() {
+    let mut server = SERVED.furnished();
+    let refusal = server.run(&["status", "--test-notice"]);
+    assert!(refusal.error(1).contains("set notices.to"));
+    server.stop();
+
+    let mut serve = server.command(&["serve"]);
+    serve.env("CASSMAIL_NOTICES__TO", "['bob@here.example']");
+    serve.env("CASSMAIL_STORE__EMBEDDED__LOW_WATER", "1000000 GiB");
+    let _process = server.serve(&mut serve, "data");
+
+    let check = server.run(&["status", "--check"]);
+    assert_eq!(check.code, Some(2), "{check:?}");
+    assert!(
+        check
+            .stdout
+            .starts_with("now\tNo mail is accepted: the disk is full.")
+    );
+    assert_eq!(
+        output(&server, "status --test-notice"),
+        "bob@here.example\tdelivered\n"
+    );
+    assert_eq!(
+        output(&server, "mailbox list bob@here.example")
+            .lines()
+            .count(),
+        1
+    );
 }

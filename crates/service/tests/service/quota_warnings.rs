@@ -81,7 +81,7 @@ async fn after_a_fault_at_any_step_the_next_message_brings_one_warning() {
         let fault = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
         script.fail(At::Operation(script.operations() + step), fault);
         node.smtp_service.send_quota_warnings().await;
-        script.clear();
+        script.restart();
 
         assert_eq!(warnings_after(&node, 1).await.len(), 1, "step {step}");
     }

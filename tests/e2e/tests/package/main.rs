@@ -9,6 +9,7 @@ mod internet;
 mod life;
 mod machine;
 mod manual;
+mod notices;
 mod optional_parts;
 mod owner;
 mod quality;

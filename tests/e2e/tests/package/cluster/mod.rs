@@ -6,6 +6,7 @@ mod first_contact;
 mod growth;
 mod judge;
 mod moving;
+mod notices;
 mod restore;
 mod site;
 mod space;
