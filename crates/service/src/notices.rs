@@ -1,6 +1,7 @@
 //! Delivers notices to the administrators. The status decides when one is due, and what it says.
 
 use std::collections::HashSet;
+use std::iter;
 use std::sync::Arc;
 
 use cassmail_directory::{Destinations, Resolution};
@@ -62,6 +63,10 @@ impl NoticeMailer {
                     routes.sender.get_or_insert_with(|| address.clone());
                     Ok(destinations)
                 }
+                // `setup` writes such an address. The next owner of its domain must get no notice.
+                Resolution::NotLocal if self.is_in_default_domain(&address) => {
+                    Err("this server no longer has its domain; remove the address from notices.to")
+                }
                 Resolution::NotLocal if directory.can_forward() => {
                     Ok(Destinations::remote(address.clone()))
                 }
@@ -89,12 +94,11 @@ impl NoticeMailer {
         route: &NoticeRoute,
         letter: &Letter,
     ) -> StoreResult<MessageId> {
-        let sender = routes
-            .sender
-            .clone()
-            .or_else(|| self.own_postmaster())
-            .unwrap_or_else(|| route.address.clone())
-            .canonical();
+        let sender = match &routes.sender {
+            None => self.own_postmaster().await?,
+            local => local.clone(),
+        };
+        let sender = sender.as_ref().unwrap_or(&route.address).canonical();
 
         let id = self.smtp.mint();
         let message = AutomaticMessage {
@@ -118,14 +122,32 @@ impl NoticeMailer {
         self.smtp.outbound.get()?.notice_result(to)
     }
 
-    /// The postmaster of the default domain, or else of the hostname. Any other domain may be that
-    /// of a customer, who must get no reply that quotes a notice.
-    fn own_postmaster(&self) -> Option<Address> {
-        let of_host: Address = format!("postmaster@{}", self.smtp.options.hostname)
-            .parse()
-            .ok()?;
-        let name = of_host.local().clone();
-        self.smtp.logins.in_default_domain(name).or(Some(of_host))
+    fn is_in_default_domain(&self, address: &Address) -> bool {
+        let namesake = self.smtp.logins.in_default_domain(address.local().clone());
+        namesake.is_some_and(|namesake| namesake.canonical() == address.canonical())
+    }
+
+    /// The postmaster of the hosted domain in which the hostname lies, or else of the hostname. Any
+    /// other domain may be that of a customer, who must get no reply that quotes a notice.
+    async fn own_postmaster(&self) -> StoreResult<Option<Address>> {
+        let hostname = self.smtp.options.hostname.as_str();
+        let postmasters: Vec<Address> =
+            iter::successors(Some(hostname), |name| Some(name.split_once('.')?.1))
+                .filter_map(|name| format!("postmaster@{name}").parse().ok())
+                .collect();
+
+        for postmaster in &postmasters {
+            if self
+                .smtp
+                .directory
+                .domain(postmaster.domain())
+                .await?
+                .is_some()
+            {
+                return Ok(Some(postmaster.clone()));
+            }
+        }
+        Ok(postmasters.into_iter().next())
     }
 }
 

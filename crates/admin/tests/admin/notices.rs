@@ -379,3 +379,21 @@ async fn a_test_notice_says_what_became_of_it_for_each_address() {
     );
     assert_one(&site.fetch().await, &["Subject: mx1: Test notice"]);
 }
+
+#[tokio::test]
+async fn the_postmaster_of_a_default_domain_that_is_gone_gets_no_notice() {
+    let api = TestApi::with_store_control(FakeStoreControl {
+        notice_addresses: &[POSTMASTER],
+        ..FakeStoreControl::default()
+    });
+    api.domain("there.example").await;
+
+    let undeliverable = item(&api, "undeliverable_notices").await;
+
+    assert!(
+        undeliverable["remedy"]
+            .as_str()
+            .unwrap()
+            .contains("default_domain")
+    );
+}

@@ -31,17 +31,25 @@ impl Families {
 }
 
 /// The text of the file. `listeners` are the default ones, `cluster` has the lines for Cassandra.
+/// With `notifies_postmaster`, the postmaster of the domain gets the notices.
 pub(super) fn text(
     server: &NewServer,
     [chain, key]: [&Path; 2],
     families: Families,
     listeners: &[Listener],
     cluster: &str,
+    notifies_postmaster: bool,
 ) -> String {
     let NewServer {
         domain, hostname, ..
     } = server;
     let (chain, key) = (chain.display(), key.display());
+    let notified = if notifies_postmaster {
+        format!("\"postmaster@{domain}\"")
+    } else {
+        String::new()
+    };
+
     let mut text = format!(
         "# The configuration of cassmail, written by cassmail setup.\n\
          #\n\
@@ -67,7 +75,7 @@ pub(super) fn text(
          [notices]\n\
          # Who is told of problems. Add an address at another server, too. To try it:\n\
          #     sudo cassmail status --test-notice\n\
-         to = [\"postmaster@{domain}\"]\n\
+         to = [{notified}]\n\
          # Users are told when their mailbox is nearly full.\n\
          quota_warning = true\n\
          \n\
@@ -138,7 +146,7 @@ mod tests {
         };
         let files = ["/etc/cassmail/a.pem", "/etc/cassmail/b.pem"].map(Path::new);
         let defaults = load(None, []).unwrap().settings.listeners;
-        let text = text(&server, files, families, &defaults, "") + more;
+        let text = text(&server, files, families, &defaults, "", true) + more;
         load(Some(("cassmail.toml", &text)), []).unwrap()
     }
 

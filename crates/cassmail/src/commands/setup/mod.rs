@@ -253,11 +253,30 @@ impl Setup<'_> {
             let failed = || format!("failed to create {}", folder.display());
             opened.with_context(failed).map_err(Failure::unavailable)?;
         }
+
+        // One of several domains may be that of a customer, and notices name the accounts of all.
+        let is_only_domain = self
+            .cluster
+            .as_ref()
+            .is_none_or(|cluster| cluster.domains.len() <= 1);
+        if !is_only_domain {
+            print::remark(format!(
+                "notices: off, since there are several domains; copy notices.to from another \
+                 server into {INSTALLED_CONFIGURATION}"
+            ));
+        }
+
         let [chain, key] = &certificate::files(folder);
         let families = Families::of_this_machine();
         let cluster: String = self.cluster.iter().map(Cluster::configuration).collect();
-        let mut text =
-            configuration::text(&self.server, [chain, key], families, listeners, &cluster);
+        let mut text = configuration::text(
+            &self.server,
+            [chain, key],
+            families,
+            listeners,
+            &cluster,
+            is_only_domain,
+        );
         text.extend(
             self.authority
                 .iter()
