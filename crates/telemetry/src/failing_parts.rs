@@ -11,15 +11,44 @@ use crate::kind::{Gauge, Kind, MetricDeclaration};
 #[derive(Debug)]
 pub struct FailingParts {
     count: Gauge,
-    reasons: Mutex<BTreeMap<String, String>>,
+    reasons: Mutex<BTreeMap<String, Failure>>,
+}
+
+#[derive(Debug)]
+struct Failure {
+    reason: String,
+    is_of_account: bool,
 }
 
 impl FailingParts {
     /// Records why a part fails; `None` means that it works.
     pub fn set(&self, part: &str, failure: Option<String>) {
+        self.record(part, failure, false);
+    }
+
+    /// Like [`Self::set`], for a part that only one account needs.
+    pub fn set_for_account(&self, part: &str, failure: Option<String>) {
+        self.record(part, failure, true);
+    }
+
+    /// Whether only one account needs a part that fails.
+    pub fn is_of_account(&self, part: &str) -> bool {
+        self.reasons
+            .lock()
+            .get(part)
+            .is_some_and(|failure| failure.is_of_account)
+    }
+
+    fn record(&self, part: &str, failure: Option<String>, is_of_account: bool) {
         let mut reasons = self.reasons.lock();
         match failure {
-            Some(reason) => reasons.insert(part.to_owned(), reason),
+            Some(reason) => reasons.insert(
+                part.to_owned(),
+                Failure {
+                    reason,
+                    is_of_account,
+                },
+            ),
             None => reasons.remove(part),
         };
         self.count.set(reasons.len().try_into().unwrap_or(i64::MAX));
@@ -27,7 +56,11 @@ impl FailingParts {
 
     /// The reason of each part that fails.
     pub fn reasons(&self) -> BTreeMap<String, String> {
-        self.reasons.lock().clone()
+        self.reasons
+            .lock()
+            .iter()
+            .map(|(part, failure)| (part.clone(), failure.reason.clone()))
+            .collect()
     }
 }
 

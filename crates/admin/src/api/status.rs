@@ -178,6 +178,8 @@ pub enum AttentionKind {
     FullMailboxes,
     /// Names: accounts.
     BlockedAccounts,
+    /// The address of an account has gone to another LDAP entry.
+    FailingLogin,
     /// Names: hosts that need a new certificate, and get none from the authority.
     FailedOrders,
     /// Names: the first host name of each certificate.
@@ -222,7 +224,11 @@ impl AttentionKind {
     pub fn is_about_accounts(self) -> bool {
         matches!(
             self,
-            Self::HeldSenders | Self::FullMailboxes | Self::BlockedAccounts | Self::AwaitedImports
+            Self::HeldSenders
+                | Self::FullMailboxes
+                | Self::BlockedAccounts
+                | Self::FailingLogin
+                | Self::AwaitedImports
         )
     }
 }

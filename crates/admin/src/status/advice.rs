@@ -42,9 +42,9 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         Kind::FullMailboxes => "Have mail removed, or raise the quota: cassmail account quota set",
         Kind::BlockedAccounts => "To see them: cassmail ban list",
         Kind::FailedOrders => "To see why: cassmail certificate list",
-        Kind::ExpiringCertificates => "Put a new one in place, then: cassmail certificate reload",
+        Kind::ExpiringCertificates => "Renew it. If it is a file, then run: cassmail config reload",
         Kind::SelfSignedCertificates => {
-            "Mail programs warn of it. Install a trusted one, then: cassmail certificate reload"
+            "Mail programs warn of it. Install a trusted one, then: cassmail config reload"
         }
         Kind::StoreErrors | Kind::FailedJobs => "To see the result: cassmail jobs",
         Kind::ExpiredMail => "Ask your users to check whether such mail has arrived.",
@@ -62,6 +62,7 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         | Kind::OverdueRepair
         | Kind::WrongClocks
         | Kind::RefusedMail
+        | Kind::FailingLogin
         | Kind::Alert
         | Kind::NotChecked
         | Kind::Unknown => return None,

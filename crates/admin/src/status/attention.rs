@@ -53,14 +53,19 @@ pub(crate) async fn items(api: &Api, by: &Principal) -> Vec<AttentionItem> {
     } else {
         survey::refresh(api).await
     };
-    collect(api, by, survey_age).await.items
+    let mut items = collect(api, by, survey_age).await.items;
+    name_trash(api, by, &mut items);
+    items
 }
 
-/// The items of these scopes. No survey is made or started for them.
+/// The items of these scopes, for the owner. No survey is made or started for them.
 pub(crate) async fn of_scopes(api: &Api, scopes: &[Scope]) -> ItemList {
     let mut by = Principal::owner();
     by.rights.scopes.retain(|scope| scopes.contains(scope));
-    collect(api, &by, SurveyAge::Earlier).await
+
+    let mut list = collect(api, &by, SurveyAge::Earlier).await;
+    name_trash(api, &Principal::owner(), &mut list.items);
+    list
 }
 
 async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> ItemList {
@@ -92,7 +97,6 @@ async fn collect(api: &Api, by: &Principal, survey_age: SurveyAge) -> ItemList {
         list.items
             .extend(disk::filling_item(&api.store_control.machine()));
         list.process();
-        name_trash(api, by, &mut list.items);
     }
 
     let is_complete = !checks.is_empty() && checks.iter().all(|(_, result)| result.is_ok());
@@ -150,6 +154,7 @@ pub(super) fn item(kind: Kind, sentence: String) -> AttentionItem {
             | Kind::ReceivingFails
             | Kind::SendingFails
             | Kind::FetchingFails
+            | Kind::FailingLogin
             | Kind::FailingPart
             | Kind::FailingCassandraNodes
             | Kind::SilentNodes
@@ -309,10 +314,16 @@ impl Attention<'_> {
         let Some(server) = &self.api.server else {
             return;
         };
-        for (part, reason) in self.api.monitoring.metrics.failing_parts.reasons() {
+        let failing_parts = &self.api.monitoring.metrics.failing_parts;
+        for (part, reason) in failing_parts.reasons() {
+            let kind = if failing_parts.is_of_account(&part) {
+                Kind::FailingLogin
+            } else {
+                Kind::FailingPart
+            };
             self.items.push(AttentionItem {
                 remedy: Some(format!("Reason: {reason}")),
-                ..item(Kind::FailingPart, format!("{part} does not work."))
+                ..item(kind, format!("{part} does not work."))
             });
         }
         self.items.extend(alerts::items(self.api));

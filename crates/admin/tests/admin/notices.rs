@@ -211,9 +211,13 @@ async fn a_problem_that_flaps_leaves_a_notice_for_an_outage() {
 }
 
 #[tokio::test]
-async fn a_full_mailbox_causes_no_notice_and_is_named_in_one() {
+async fn problems_of_accounts_cause_no_notice_and_are_named_in_one() {
     let mut site = Site::new().await;
     fill_mailbox_of_bob(site.api()).await;
+    site.api()
+        .metrics
+        .failing_parts
+        .set_for_account("The login of Bob", Some("another entry".to_owned()));
     assert_none(&site.pass(10).await);
 
     site.fill_disks(70);

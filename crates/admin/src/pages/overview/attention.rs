@@ -114,6 +114,7 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         }
         Kind::NotChecked
         | Kind::ExpiredMail
+        | Kind::FailingLogin
         | Kind::FailingPart
         | Kind::Alert
         | Kind::UndeliverableNotices

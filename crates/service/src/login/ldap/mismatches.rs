@@ -60,7 +60,7 @@ impl Mismatches {
     fn set_status(&self, account: &Address, failure: Option<String>) {
         self.metrics
             .failing_parts
-            .set(&format!("The login of {account}"), failure);
+            .set_for_account(&format!("The login of {account}"), failure);
     }
 }
 
