@@ -254,8 +254,10 @@ async fn failed_sending_is_over_after_a_sent_message_and_not_after_a_restart() {
 #[tokio::test]
 async fn a_problem_that_could_not_be_checked_is_not_over() {
     let mut site = Site::new().await;
-    site.api().post("/v1/store/check", &json!({})).await;
-    assert_one(&site.pass(10).await, &["1 body is damaged"]);
+    site.api()
+        .put("/v1/nodes/this/drain", &json!({ "drained": true }))
+        .await;
+    assert_one(&site.pass(10).await, &["1 node is drained"]);
 
     site.api()
         .script
@@ -274,16 +276,34 @@ async fn three_nodes_tell_a_shared_problem_once_and_name_a_node_with_its_own() {
     assert_one(&site.pass(20).await, &["Seen on mx1, mx2, mx3\r\n"]);
 
     *site.nodes[1].server.has_bad_certificate.lock() = true;
+    assert_one(&site.pass(20).await, &["Seen on mx2\r\n", "config reload"]);
+
+    site.nodes.remove(1);
     assert_one(
         &site.pass(20).await,
-        &["Seen on mx2\r\n", "certificate reload"],
+        &["1 node does not respond.\r\n  mx2\r\n"],
     );
 
-    site.nodes.remove(0);
+    // Neither the node nor its certificate is fine because its report has expired.
+    site.skip(MINUTES_PER_DAY);
+    assert_none(&site.pass(20).await);
+    site.start("mx2");
     assert_one(
         &site.pass(20).await,
-        &["1 node does not respond.\r\n  mx1\r\n"],
+        &["Over: 1 node does not", "Over: 1 certificate"],
     );
+}
+
+#[tokio::test]
+async fn a_problem_that_was_forgotten_is_news_when_it_comes_back() {
+    let mut site = Site::new().await;
+    for _ in 0..2 {
+        site.api().metrics.outbound_unreachable.set(1);
+        assert_one(&site.pass(10).await, &["port 25"]);
+
+        site.restart().await;
+        assert_none(&site.pass(10).await);
+    }
 }
 
 #[tokio::test]
@@ -398,6 +418,6 @@ async fn the_postmaster_of_a_default_domain_that_is_gone_gets_no_notice() {
         undeliverable["remedy"]
             .as_str()
             .unwrap()
-            .contains("default_domain")
+            .contains("no longer has its domain")
     );
 }

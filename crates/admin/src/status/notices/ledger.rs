@@ -1,7 +1,7 @@
 //! What the administrators were told, and when the next notice is due. The store keeps it for all
 //! nodes, and over restarts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_store::sets::ItemSet;
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,9 @@ const MIN_PAUSE_SECONDS: u64 = 120;
 pub(super) struct Ledger {
     /// The problems that were told, and not their end, by their keys.
     told: BTreeMap<String, Problem>,
+    /// The keys of those that are no longer listed. Without evidence that they are over, they stay
+    /// in `told`, but they are told again if they come back.
+    gone: BTreeSet<String>,
     told_at: u64,
     attempted_at: u64,
     /// The times of the notices that may have been sent in the last day.
@@ -54,21 +57,30 @@ impl Ledger {
         self.told.values()
     }
 
+    /// Marks the problems that are no longer listed. Returns whether that has changed the ledger.
+    pub(super) fn mark_gone(&mut self, is_gone: impl Fn(&str) -> bool) -> bool {
+        let before = self.gone.len();
+        self.gone
+            .extend(self.told.keys().filter(|key| is_gone(key)).cloned());
+        self.gone.len() > before
+    }
+
+    /// Whether it is too early for another attempt. Each one with an unknown outcome doubles the
+    /// pause, or they would use up the notices of the day.
+    pub(super) fn is_paused(&self, now: u64) -> bool {
+        let unconfirmed = self
+            .sent_within_day(now)
+            .filter(|at| *at > self.told_at)
+            .count();
+        now.abs_diff(self.attempted_at) < MIN_PAUSE_SECONDS << unconfirmed.min(MAX_PER_DAY)
+    }
+
     pub(super) fn is_notice_due(
         &self,
         lasting: &[LastingProblem<'_>],
         is_any_over: bool,
         now: u64,
     ) -> bool {
-        // Each attempt with an unknown outcome doubles the pause, or they would use up the day.
-        let unconfirmed = self
-            .sent_within_day(now)
-            .filter(|at| *at > self.told_at)
-            .count();
-        if now.abs_diff(self.attempted_at) < MIN_PAUSE_SECONDS << unconfirmed.min(MAX_PER_DAY) {
-            return false;
-        }
-
         let sent = self.sent_within_day(now).count();
         if lasting
             .iter()
@@ -79,7 +91,9 @@ impl Ledger {
 
         let needs_telling = |problem: &LastingProblem<'_>| {
             let reminder_interval = if problem.is_urgent { DAY } else { 7 * DAY };
-            self.is_news(problem) || now.abs_diff(self.told_at) >= reminder_interval
+            self.is_news(problem)
+                || self.gone.contains(problem.key)
+                || now.abs_diff(self.told_at) >= reminder_interval
         };
         sent < MAX_PER_DAY - RESERVED_PER_DAY && (is_any_over || lasting.iter().any(needs_telling))
     }
@@ -110,6 +124,9 @@ impl Ledger {
 
     /// Records what a notice has told. `open` has the urgent problems first.
     pub(super) fn record(&mut self, open: &[Problem], over: &[Problem], now: u64) {
+        for problem in open.iter().chain(over) {
+            self.gone.remove(&problem.key);
+        }
         for problem in over {
             self.told.remove(&problem.key);
         }

@@ -4,12 +4,14 @@
 //!
 //! 1. It lists its items, and shares them in its report (`problems.rs`).
 //! 2. It watches for how long the problems of all nodes have been there, or gone (`watch.rs`).
-//! 3. In its turn, it compares them with what was told, which the store has (`ledger.rs`).
+//! 3. In its turn, it compares them with what was told, which the store has (`ledger.rs`). Some
+//!    problems are over only with evidence (`recovery.rs`).
 //! 4. If a notice is due, it counts it, sends it (`text.rs`), and then records what it has told. So
 //!    a crash can repeat a notice, but it cannot lose one, or exceed the daily limit.
 
 mod ledger;
 mod problems;
+mod recovery;
 mod text;
 mod watch;
 
@@ -27,9 +29,8 @@ use self::ledger::Ledger;
 use self::problems::{Problem, ProblemSearch};
 use self::watch::Watch;
 use super::attention::{self, named_item};
-use super::mail_flow;
 use super::node_reports::{self, NodeReport};
-use crate::api::status::{AttentionItem, AttentionKind, FlowState};
+use crate::api::status::{AttentionItem, AttentionKind};
 use crate::server::{Api, ApiResult};
 
 /// The time between two checks.
@@ -60,8 +61,6 @@ impl Notifier {
                 return Err(problem);
             }
         };
-        let does_sending_work =
-            mail_flow::of_nodes(api, &nodes).sending.state == FlowState::Working;
         nodes.push(NodeReport::of_this_node(api));
 
         let problems = problems::of_nodes(&nodes, api.is_in_cluster());
@@ -69,23 +68,35 @@ impl Notifier {
         if !is_complete {
             self.watch.interrupt();
         }
-        if !has_turn(api, &nodes) {
+
+        if has_turn(api, &nodes) {
+            self.notify_if_due(api, &problems, &nodes).await?;
+        }
+        Ok(())
+    }
+
+    async fn notify_if_due(
+        &self,
+        api: &Api,
+        open: &[Problem],
+        nodes: &[NodeReport],
+    ) -> ApiResult<()> {
+        let mut ledger = Ledger::read(api).await?;
+        let now = node_reports::now(api);
+        if ledger.is_paused(now) {
             return Ok(());
         }
+        if ledger.mark_gone(|key| self.watch.is_gone(key)) {
+            ledger.write(api).await?;
+        }
 
-        let ledger = Ledger::read(api).await?;
         let over: Vec<_> = ledger
             .told()
-            .filter(|told| self.watch.is_gone(&told.key))
-            .filter(|told| does_sending_work || !told.is_about_sending)
+            .filter(|told| self.watch.is_gone(&told.key) && recovery::is_shown(api, told, nodes))
             .cloned()
             .collect();
-        if ledger.is_notice_due(
-            &self.watch.lasting(),
-            !over.is_empty(),
-            node_reports::now(api),
-        ) {
-            notify(api, ledger, &problems, &over).await?;
+        if ledger.is_notice_due(&self.watch.lasting(), !over.is_empty(), now) {
+            notify(api, ledger, open, &over).await?;
         }
         Ok(())
     }
@@ -135,9 +146,10 @@ async fn notify(
     let letter = text::letter(&api.store_control.machine().hostname, open, over, &other);
 
     let errors = send_to_all(api, &routes, &letter).await;
-    if errors.is_empty() {
+    // One address that always fails must not make the others get the notice again and again.
+    if errors.len() < routes.usable.len() {
         ledger.record(open, over, now);
-    } else if errors.len() == routes.usable.len() && !errors.contains(&ErrorKind::Indeterminate) {
+    } else if !errors.contains(&ErrorKind::Indeterminate) {
         ledger.uncount_notice();
     }
     ledger.write(api).await
@@ -155,7 +167,7 @@ async fn send_to_all(api: &Api, routes: &NoticeRoutes, letter: &Letter) -> Vec<E
             Err(error) => {
                 tracing::warn!(
                     event = event::NOTICE_WRITTEN, mail.to = %route.address, error = %chain(&error),
-                    "notice not stored, will try again"
+                    "notice not stored, it is repeated unless another address has got it"
                 );
                 errors.push(error.kind());
             }

@@ -6,6 +6,7 @@ use cassmail_mail::Moment;
 use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 
+use super::recovery::Evidence;
 use super::running_nodes;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
@@ -36,8 +37,7 @@ pub(super) struct Problem {
     /// The same for as long as the problem lasts, whatever its figures and names are.
     pub(super) key: String,
     pub(super) is_urgent: bool,
-    /// Whether it is over only when mail has been sent: a restart makes a node forget it.
-    pub(super) is_about_sending: bool,
+    pub(super) evidence: Evidence,
     pub(super) sentence: String,
     pub(super) names: String,
     pub(super) advice: Vec<String>,
@@ -58,7 +58,7 @@ impl From<&AttentionItem> for Problem {
         Self {
             key,
             is_urgent: item.urgency == Urgency::Now,
-            is_about_sending: matches!(item.kind, Kind::SendingFails | Kind::OutboundUnreachable),
+            evidence: Evidence::needed_for(item),
             sentence: item.sentence.clone(),
             names: item.name_list(),
             advice: item.advice().map(str::to_owned).collect(),
