@@ -13,6 +13,10 @@ use crate::server::Api;
 /// A disk needs attention this many percentage points before mail stops.
 const WARNING_MARGIN: u64 = 10;
 
+/// A disk needs attention now from this many percentage points before mail stops. A full Cassandra
+/// takes no notice either.
+const URGENT_MARGIN: u64 = 5;
+
 /// The recommended limit of disk usage, for Cassandra nodes that have no limit set.
 const DEFAULT_LIMIT_PERCENT: u64 = 80;
 
@@ -83,8 +87,12 @@ impl CassandraCondition {
 impl DiskInfo {
     /// Whether the disk is near or above the limit at which mail is deferred.
     pub(crate) fn is_filling(&self) -> bool {
+        self.is_within(WARNING_MARGIN)
+    }
+
+    fn is_within(&self, margin: u64) -> bool {
         let limit = self.limit_percent.unwrap_or(DEFAULT_LIMIT_PERCENT);
-        self.used_percent >= Some(limit.saturating_sub(WARNING_MARGIN))
+        self.used_percent >= Some(limit.saturating_sub(margin))
     }
 }
 
@@ -195,7 +203,14 @@ fn disk_item(condition: &CassandraCondition) -> Option<AttentionItem> {
         "Cassandra node has little disk space left",
         "Cassandra nodes have little disk space left",
     ];
-    let item = named_item(Kind::FillingDisks, words, &names, names.len() as u64)?;
+    let mut item = named_item(Kind::FillingDisks, words, &names, names.len() as u64)?;
+    if condition
+        .disks
+        .iter()
+        .any(|disk| disk.is_within(URGENT_MARGIN))
+    {
+        item.urgency = Urgency::Now;
+    }
     Some(with_remedy(item, FREE_SPACE))
 }
 

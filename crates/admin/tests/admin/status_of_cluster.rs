@@ -318,6 +318,12 @@ async fn the_fullest_disk_needs_attention_ten_points_before_mail_stops() {
         assert_eq!(item(&api, "filling_disks").await["names"], names);
     }
     assert_eq!(api.metrics.store_fullest_disk_percent.get(), 70);
+
+    for (percent, urgency) in [(74, "soon"), (75, "now")] {
+        api.store_control.condition.lock().disks = vec![disk("small", 1, Some(percent))];
+        api.worker.measure_cassandra().await;
+        assert_eq!(item(&api, "filling_disks").await["urgency"], urgency);
+    }
 }
 
 #[tokio::test]
