@@ -94,3 +94,15 @@ async fn without_the_setting_nobody_is_warned() {
 
     assert!(warnings_after(&node, 4).await.is_empty());
 }
+
+#[tokio::test]
+async fn a_warning_does_not_take_the_last_place_of_a_mailbox() {
+    for store in stores() {
+        let node = warning_node(store, &Script::new()).await;
+        limit(&node, BOB, messages(10)).await;
+
+        assert!(warnings_after(&node, 9).await.is_empty());
+        assert_eq!(warnings_after(&node, 1).await.len(), 1);
+        assert_eq!(node.maildrop(BOB).await.len(), 11);
+    }
+}

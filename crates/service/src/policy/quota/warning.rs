@@ -23,6 +23,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Minimum seconds between two warnings for a mailbox.
 const MIN_PAUSE_SECONDS: u64 = 7 * 24 * 3600;
 
+/// The approximate size of a warning, which counts toward the quota like other mail.
+const WARNING_BYTES: u64 = 700;
+
 /// The key of the only item in the set of an account.
 const KEY: &str = "last";
 
@@ -93,8 +96,20 @@ impl SmtpService {
         }
 
         let used = self.quotas.exact_count(account, limits).await?;
-        if limits.fullness(used) == Fullness::Ample {
-            return Ok(());
+        let takes_last_room =
+            limits.fullness(used.plus(Usage::of_one(WARNING_BYTES))) == Fullness::Full;
+        match self
+            .quotas
+            .usage_under(account, limits, Some(used))
+            .await?
+            .fullness()
+        {
+            Fullness::Ample => return Ok(()),
+            // The next message would be deferred because of the warning, so that waits for it.
+            Fullness::Nearly if takes_last_room => {
+                return Ok(());
+            }
+            Fullness::Nearly | Fullness::Full => {}
         }
         // A full mailbox that nobody empties must not grow by a warning each week.
         if limits.are_as_good_as_reached(used) && used.messages == last.messages {
