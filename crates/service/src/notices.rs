@@ -8,6 +8,7 @@ use cassmail_directory::{Destinations, Resolution};
 use cassmail_mail::{Address, MessageId, TlsNeed};
 use cassmail_outbound::NoticeResult;
 use cassmail_store::StoreResult;
+use cassmail_store::sets::ItemSet;
 
 use crate::smtp::{AutomaticMessage, Letter, SmtpService, system_author};
 
@@ -63,9 +64,8 @@ impl NoticeMailer {
                     routes.sender.get_or_insert_with(|| address.clone());
                     Ok(destinations)
                 }
-                // `setup` writes such an address. The next owner of its domain must get no notice.
-                Resolution::NotLocal if self.is_in_default_domain(&address) => {
-                    Err("this server no longer has its domain; remove the address from notices.to")
+                Resolution::NotLocal if self.was_local(&address).await? => {
+                    Err("its domain was removed, and may have another owner; name another address")
                 }
                 Resolution::NotLocal if directory.can_forward() => {
                     Ok(Destinations::remote(address.clone()))
@@ -122,9 +122,32 @@ impl NoticeMailer {
         self.smtp.outbound.get()?.notice_result(to)
     }
 
-    fn is_in_default_domain(&self, address: &Address) -> bool {
-        let namesake = self.smtp.logins.in_default_domain(address.local().clone());
-        namesake.is_some_and(|namesake| namesake.canonical() == address.canonical())
+    /// Records which addresses are in hosted domains. Notices name the accounts of all customers,
+    /// so they must not follow such a domain to its next server.
+    pub async fn remember_local_addresses(&self) -> StoreResult<()> {
+        for address in self.addresses.iter() {
+            let is_local = self
+                .smtp
+                .directory
+                .domain(address.domain())
+                .await?
+                .is_some();
+            if is_local && !self.was_local(address).await? {
+                let key = address.canonical().to_string();
+                ItemSet::LocalNoticeAddresses
+                    .put(&*self.smtp.store, &key, &true)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn was_local(&self, address: &Address) -> StoreResult<bool> {
+        let key = address.canonical().to_string();
+        let stored = ItemSet::LocalNoticeAddresses
+            .get(&*self.smtp.store, &key)
+            .await?;
+        Ok(stored == Some(true))
     }
 
     /// The postmaster of the hosted domain in which the hostname lies, or else of the hostname. Any

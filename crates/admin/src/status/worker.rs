@@ -156,6 +156,12 @@ impl StatusWorker {
     /// Looks for problems, and sends a notice if one is due. Does nothing without addresses.
     pub async fn check_notices(&self) {
         if self.api.notices.is_on() {
+            let remembered = self.api.notices.remember_local_addresses().await;
+            log_failure(
+                "record the addresses for notices",
+                remembered.map_err(Into::into),
+            );
+
             let checked = Box::pin(self.notifier.lock().await.check(&self.api)).await;
             log_failure("check whether a notice is due", checked);
         }

@@ -405,19 +405,22 @@ async fn a_test_notice_says_what_became_of_it_for_each_address() {
 }
 
 #[tokio::test]
-async fn the_postmaster_of_a_default_domain_that_is_gone_gets_no_notice() {
-    let api = TestApi::with_store_control(FakeStoreControl {
-        notice_addresses: &[POSTMASTER],
-        ..FakeStoreControl::default()
-    });
-    api.domain("there.example").await;
+async fn notices_do_not_follow_a_removed_domain_to_another_server() {
+    let mut site = Site::with_addresses(&["postmaster@there.example"]).await;
+    site.api().domain("there.example").await;
+    site.pass(1).await;
 
-    let undeliverable = item(&api, "undeliverable_notices").await;
+    assert_eq!(
+        site.api().delete("/v1/domains/there.example").await.status,
+        204
+    );
+    site.restart().await;
 
+    let undeliverable = item(site.api(), "undeliverable_notices").await;
     assert!(
         undeliverable["remedy"]
             .as_str()
             .unwrap()
-            .contains("no longer has its domain")
+            .contains("its domain was removed")
     );
 }

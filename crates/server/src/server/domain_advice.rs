@@ -38,7 +38,7 @@ async fn check(
         tracing::warn!(event = event::SERVICE_ADVICE, "{text}");
     } else if let Some(domain) = default_domain.filter(|name| !exists(name)) {
         let text = "default_domain does not exist, so logins and recipients without a domain fail; \
-                    add it, or set another and remove its addresses from notices.to";
+                    add it, or set another";
         tracing::warn!(event = event::SERVICE_ADVICE, %domain, "{text}");
     }
     let without = administration.domains_without_postmaster().await?;

@@ -189,6 +189,8 @@ item_sets! {
         { is_copied: false, is_rewritten: false, page_size: LARGE_PAGE_SIZE }
     /// The problems that the administrators were told of, and the times of the last notices.
     Notices = "notices", "the last notices" { is_copied: false }
+    /// An item for each address of `notices.to` whose domain is or was hosted here.
+    LocalNoticeAddresses = "local-notice-addresses", "the addresses for notices" {}
     /// An item for each job, with its last run.
     JobRuns = "job-runs", "the runs of jobs" { is_copied: false, is_rewritten: false }
     /// An item for each domain whose DNS records are not known to be right.
