@@ -33,13 +33,16 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         Kind::OutboundUnreachable => "Ask your provider to open port 25, or set up a smarthost.",
         Kind::OutboundHeld => "Set outbound.mode to on, and restart the server.",
         Kind::SendingFails => {
-            "Check the smarthost and its password, or the DNS records: cassmail outbound check"
+            "Fix what the last failure names, such as the login in outbound.smarthost. \
+             Then: cassmail queue retry --all"
         }
         Kind::StorageDegraded => "To see what is missing: cassmail cluster",
         Kind::SilentNodes => "Start cassmail there, or check its network.",
         Kind::HeldSenders => "Other servers reject their mail. Change the password first.",
         Kind::DelayedMail | Kind::HeldMail => "To see why: cassmail queue",
-        Kind::FullMailboxes => "Have mail removed, or raise the quota: cassmail account quota set",
+        Kind::FullMailboxes => {
+            "Have mail removed, or: cassmail account quota set ADDRESS --size SIZE"
+        }
         Kind::BlockedAccounts => "To see them: cassmail ban list",
         Kind::FailedOrders => "To see why: cassmail certificate list",
         Kind::ExpiringCertificates => "Renew it. If it is a file, then run: cassmail config reload",
@@ -55,7 +58,9 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         Kind::AwaitedImports => "To import them: cassmail mailbox import",
         Kind::MissingSecondFactors => "They are led to the set-up at their next login.",
         Kind::NeedsRestart => "To apply them: systemctl restart cassmail",
-        Kind::UndeliverableNotices => "Correct notices.to, then: cassmail status --test-notice",
+        Kind::UndeliverableNotices => {
+            "Fix the cause or notices.to, then: cassmail status --test-notice"
+        }
         Kind::FailingCassandraNodes
         | Kind::IncompleteReplicas
         | Kind::FillingDisks

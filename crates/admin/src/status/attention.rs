@@ -214,11 +214,8 @@ impl Attention<'_> {
         if is_of_server && may(Scope::ServiceRead) {
             checks.push(("The nodes", reports.clone().map(|all| self.nodes(all))));
             checks.push(("The jobs", self.jobs().await));
-            let undeliverable = notices::undeliverable_item(self.api).await;
-            checks.push((
-                "The notices",
-                undeliverable.map(|item| self.items.extend(item)),
-            ));
+            let found = notices::items(self.api, reports.as_deref().unwrap_or_default()).await;
+            checks.push(("The notices", found.map(|items| self.items.extend(items))));
         }
         if may(Scope::QueueRead) {
             let queue = if is_of_server {

@@ -99,8 +99,8 @@ pub(super) fn refusal_item(api: &Api, reports: &[NodeReport]) -> Option<Attentio
     ];
     Some(AttentionItem {
         remedy: Some(format!(
-            "To see whether it was junk: cassmail message trace --event refused. \
-             Last reply: {reply}"
+            "The last reply was \"{reply}\". To see whether it was junk: \
+             cassmail message trace --event refused"
         )),
         ..named_item(Kind::RefusedMail, words, &names, names.len() as u64)?
     })

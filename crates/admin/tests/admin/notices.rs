@@ -66,6 +66,7 @@ impl Site {
     async fn restart(&mut self) {
         self.nodes.remove(0).worker.finish().await;
         self.start("mx1");
+        self.nodes.rotate_right(1);
     }
 
     fn fill_disks(&self, percent: u64) {
@@ -231,20 +232,21 @@ async fn problems_of_accounts_cause_no_notice_and_are_named_in_one() {
 async fn failed_sending_is_over_after_a_sent_message_and_not_after_a_restart() {
     let mut site = Site::new().await;
     let now = site.api().clock.wall().as_secs();
+    site.start("mx2");
+    site.nodes[1].metrics.sending.succeed(1, now);
     let failure = FlowFailure {
         reason: "535 Wrong password".to_owned(),
         is_general: true,
     };
     site.api().metrics.sending.fail(1, now, failure);
-    assert_one(
-        &site.pass(10).await,
-        &["535 Wrong password", "outbound check"],
-    );
+    assert_one(&site.pass(10).await, &["535 Wrong password", "queue retry"]);
 
     site.restart().await;
     assert_none(&site.pass(20).await);
+    assert_eq!(item(site.api(), "not_checked").await["urgency"], "soon");
 
     site.api().metrics.sending.succeed(2, now);
+    assert!(item(site.api(), "not_checked").await.is_null());
     assert_one(
         &site.pass(10).await,
         &["Over: Mail to other servers fails."],
@@ -304,6 +306,9 @@ async fn a_problem_that_was_forgotten_is_news_when_it_comes_back() {
         site.restart().await;
         assert_none(&site.pass(10).await);
     }
+
+    site.skip(MINUTES_PER_DAY);
+    assert!(item(site.api(), "not_checked").await.is_null());
 }
 
 #[tokio::test]

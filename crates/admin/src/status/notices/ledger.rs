@@ -57,6 +57,12 @@ impl Ledger {
         self.told.values()
     }
 
+    /// The open problems that a notice of the last day has named.
+    pub(super) fn told_within_day(&self, now: u64) -> impl Iterator<Item = &Problem> {
+        self.told()
+            .filter(move |problem| now.abs_diff(problem.told_at) <= DAY)
+    }
+
     /// Marks the problems that are no longer listed. Returns whether that has changed the ledger.
     pub(super) fn mark_gone(&mut self, is_gone: impl Fn(&str) -> bool) -> bool {
         let before = self.gone.len();
@@ -132,7 +138,11 @@ impl Ledger {
         }
         // Of problems with the same key, the worst stays.
         for problem in open.iter().rev() {
-            self.told.insert(problem.key.clone(), problem.clone());
+            let told = Problem {
+                told_at: now,
+                ..problem.clone()
+            };
+            self.told.insert(problem.key.clone(), told);
         }
         self.told_at = now;
     }

@@ -9,6 +9,7 @@
 //! 4. If a notice is due, it counts it, sends it (`text.rs`), and then records what it has told. So
 //!    a crash can repeat a notice, but it cannot lose one, or exceed the daily limit.
 
+mod items;
 mod ledger;
 mod problems;
 mod recovery;
@@ -17,20 +18,19 @@ mod watch;
 
 use std::time::Duration;
 
-use cassmail_outbound::NoticeFate;
 use cassmail_service::administration::administrators::Principal;
 use cassmail_service::{Letter, NoticeRoutes};
 use cassmail_store::ErrorKind;
 use cassmail_telemetry::{chain, event};
 
+pub(crate) use items::items;
 pub(crate) use problems::NodeProblems;
 
 use self::ledger::Ledger;
 use self::problems::{Problem, ProblemSearch};
 use self::watch::Watch;
-use super::attention::{self, named_item};
+use super::attention;
 use super::node_reports::{self, NodeReport};
-use crate::api::status::{AttentionItem, AttentionKind};
 use crate::server::{Api, ApiResult};
 
 /// The time between two checks.
@@ -174,37 +174,4 @@ async fn send_to_all(api: &Api, routes: &NoticeRoutes, letter: &Letter) -> Vec<E
         }
     }
     errors
-}
-
-/// The item about addresses that get no notices. Nothing else would tell: they cause no bounce.
-pub(super) async fn undeliverable_item(api: &Api) -> ApiResult<Option<AttentionItem>> {
-    let routes = api.notices.routes().await?;
-    let unusable = routes
-        .unusable
-        .iter()
-        .map(|(to, reason)| (to, (*reason).to_owned()));
-    let rejected = routes
-        .usable
-        .iter()
-        .flat_map(|route| &route.destinations.remote)
-        .filter_map(|to| {
-            let result = api.notices.last_result(to)?;
-            (result.fate == NoticeFate::Rejected).then_some((to, result.reply))
-        });
-    let (names, reasons): (Vec<_>, Vec<_>) = unusable.chain(rejected).unzip();
-
-    let words = [
-        "address of notices.to gets no notices",
-        "addresses of notices.to get no notices",
-    ];
-    let item = named_item(
-        AttentionKind::UndeliverableNotices,
-        words,
-        &names,
-        names.len() as u64,
-    );
-    Ok(item.map(|item| AttentionItem {
-        remedy: reasons.first().map(|reason| format!("Reason: {reason}")),
-        ..item
-    }))
 }

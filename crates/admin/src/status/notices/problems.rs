@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::recovery::Evidence;
 use super::running_nodes;
-use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
+use crate::api::status::{AttentionItem, AttentionKind as Kind, FlowState, Urgency};
 use crate::server::{Api, ApiResult};
 use crate::status::node_reports::NodeReport;
 use crate::status::{attention, survey};
@@ -43,6 +43,8 @@ pub(super) struct Problem {
     pub(super) advice: Vec<String>,
     /// In a cluster, the names of the nodes that have it.
     pub(super) nodes: Vec<String>,
+    /// In the ledger, when a notice last named it, in seconds since 1970.
+    pub(super) told_at: u64,
 }
 
 impl From<&AttentionItem> for Problem {
@@ -62,7 +64,7 @@ impl From<&AttentionItem> for Problem {
             sentence: item.sentence.clone(),
             names: item.name_list(),
             advice: item.advice().map(str::to_owned).collect(),
-            nodes: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -113,7 +115,9 @@ impl ProblemSearch {
 /// Returns whether the store has answered all checks.
 async fn search(api: &Api) -> bool {
     let mut list = attention::of_scopes(api, &SCOPES).await;
-    list.items.retain(|item| causes_notice(item.kind));
+    let this_node = NodeReport::of_this_node(api);
+    list.items
+        .retain(|item| causes_notice(item.kind) && is_seen_by(&this_node, item.kind));
     let delayed_notices = omit_delayed_notices(api, &mut list.items).await;
 
     *api.monitoring.status.problems.lock() = Some(NodeProblems {
@@ -122,6 +126,17 @@ async fn search(api: &Api) -> bool {
         delayed_notices: delayed_notices.unwrap_or_default(),
     });
     list.is_complete
+}
+
+/// Each node lists the failed mail of all nodes, but only the one that fails can show a recovery.
+fn is_seen_by(node: &NodeReport, kind: Kind) -> bool {
+    match kind {
+        Kind::ReceivingFails => node.flow.receiving.state == FlowState::Failing,
+        Kind::SendingFails => node.flow.sending.state == FlowState::Failing,
+        Kind::FetchingFails => node.flow.fetching.state == FlowState::Failing,
+        Kind::RefusedMail => node.repeated_refusal.is_some(),
+        _ => true,
+    }
 }
 
 /// Removes the item about delayed mail if that mail is only notices, or each would cause the next.

@@ -35,20 +35,22 @@ pub(super) fn letter(
 }
 
 fn subject(open: &[Problem], over: &[Problem]) -> String {
-    let text = match (open, over) {
-        ([worst, ..], []) => worst.sentence.clone(),
-        ([worst, ..], _) => format!(
-            "{} over, {} open: {}",
-            over.len(),
-            open.len(),
-            worst.sentence
-        ),
-        ([], [only]) => format!("Over: {}", only.sentence),
-        ([], _) => format!("{} problems are over", over.len()),
-    };
+    let worst = open.first().map(title);
+    let ended = over.first().map(|first| match over.len() - 1 {
+        0 => format!("Over: {}", title(first)),
+        more => format!("Over: {}, and {more} more", title(first)),
+    });
 
+    let parts: Vec<_> = worst.into_iter().chain(ended).collect();
+    parts.join(". ")
+}
+
+/// The sentence of a problem, as a header field can have it.
+fn title(problem: &Problem) -> String {
     let printable = |c| if matches!(c, ' '..='~') { c } else { '?' };
-    text.trim_end_matches('.')
+    problem
+        .sentence
+        .trim_end_matches('.')
         .chars()
         .take(MAX_SUBJECT_CHARS)
         .map(printable)
