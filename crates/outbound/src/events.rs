@@ -27,9 +27,12 @@ pub(crate) struct OutboundEvents {
 
 /// The kinds of delivery results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ResultKind {
+pub enum ResultKind {
+    /// The other server has the message.
     Sent,
+    /// The attempt has failed temporarily.
     Deferred,
+    /// The message has failed permanently.
     Failed,
 }
 
@@ -260,7 +263,8 @@ fn traced(entry: &QueueEntry, recipients: Vec<Address>, reply: String) -> Remote
     }
 }
 
-fn split(result: &RecipientResult) -> (ResultKind, &RemoteReply) {
+/// The kind of a result, and its reply.
+pub(crate) fn split(result: &RecipientResult) -> (ResultKind, &RemoteReply) {
     match result {
         RecipientResult::Sent(sent) => (ResultKind::Sent, sent.reply()),
         RecipientResult::Deferred(reply) | RecipientResult::Unanswered(reply) => {

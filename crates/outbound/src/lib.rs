@@ -73,7 +73,7 @@ pub use control::queue_control::{QueueAction, hint_is_held_or_cancelled, hint_ma
 pub use control::queue_view::{DestinationState, DestinationSummary, QueueView};
 pub use cpu_work::CpuWork;
 pub use deliver::handler::OutboundHandler;
-pub use deliver::notices::{NoticeFate, NoticeResult, is_notice, mark_as_notice};
+pub use deliver::notices::{NoticeResult, is_notice, mark_as_notice};
 pub use dns_check::{
     DnsCheck, DnsRecord, MxHost, PolicyHosting, RecipientRoute, RecordState, RouteHost, SrvPorts,
 };
@@ -86,6 +86,7 @@ pub use enqueue::remote_recipients::queue_parts;
 pub use enqueue::return_address::{is_return_address, original_sender};
 pub use enqueue::signing::{MailSigner, SigningOptions, TextToSign};
 pub use enqueue::text_scan::{OutgoingText, TextScan};
+pub use events::ResultKind;
 pub use options::{DomainRoute, OutboundMode, OutboundOptions, Smarthost, SmarthostTls};
 pub use outbound::Outbound;
 pub use own_sts_policy::OwnStsPolicy;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::Json;
 use cassmail_mail::{Address, MessageId};
-use cassmail_outbound::NoticeFate;
+use cassmail_outbound::ResultKind;
 use cassmail_service::Letter;
 use futures_util::future::join_all;
 
@@ -62,10 +62,10 @@ async fn wait_for_reply(api: &Api, id: MessageId, to: &Address) -> NoticeRecipie
             .last_result(to)
             .filter(|result| result.message == id)
         {
-            let outcome = match result.fate {
-                NoticeFate::Sent => NoticeOutcome::Sent,
-                NoticeFate::Deferred => NoticeOutcome::Waiting,
-                NoticeFate::Rejected => NoticeOutcome::Failed,
+            let outcome = match result.kind {
+                ResultKind::Sent => NoticeOutcome::Sent,
+                ResultKind::Deferred => NoticeOutcome::Waiting,
+                ResultKind::Failed => NoticeOutcome::Failed,
             };
             return recipient(to, outcome, Some(&result.reply));
         }

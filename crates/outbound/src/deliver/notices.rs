@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{Address, MessageId, NotifyOn, RecipientResult, RemoteDelivery};
+use cassmail_mail::{Address, MessageId, NotifyOn, RemoteDelivery};
 use cassmail_store::queue::QueueEntry;
 
 use super::outcome::Results;
 use crate::Outbound;
 use crate::enqueue::forwarding::{FORWARDED_BY, forwarded_by_value};
+use crate::events::{ResultKind, split};
 
 /// Maximum number of addresses whose last result is kept. An alias can have many targets.
 const MAX_RESULTS: usize = 1000;
@@ -21,20 +22,9 @@ pub struct NoticeResult {
     /// The ID of the notice.
     pub message: MessageId,
     /// What follows from the reply.
-    pub fate: NoticeFate,
+    pub kind: ResultKind,
     /// The reply, or why there was none.
     pub reply: String,
-}
-
-/// The state of a notice after an attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NoticeFate {
-    /// The other server has it.
-    Sent,
-    /// It is tried again.
-    Deferred,
-    /// It has failed permanently.
-    Rejected,
 }
 
 pub(crate) type NoticeResults = BTreeMap<Address, NoticeResult>;
@@ -74,19 +64,13 @@ impl Outbound {
         }
 
         for (to, result) in results {
-            let (fate, reply) = match result {
-                RecipientResult::Sent(sent) => (NoticeFate::Sent, sent.reply()),
-                RecipientResult::Deferred(reply) | RecipientResult::Unanswered(reply) => {
-                    (NoticeFate::Deferred, reply)
-                }
-                RecipientResult::Rejected(reply) => (NoticeFate::Rejected, reply),
-            };
+            let (kind, reply) = split(result);
             let reply = reply.to_string();
             kept.insert(
                 to.canonical(),
                 NoticeResult {
                     message,
-                    fate,
+                    kind,
                     reply,
                 },
             );

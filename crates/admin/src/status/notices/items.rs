@@ -1,6 +1,6 @@
 //! The items of the status that follow from notices. They cause none themselves.
 
-use cassmail_outbound::NoticeFate;
+use cassmail_outbound::ResultKind;
 
 use super::ledger::Ledger;
 use super::recovery::{self, Evidence};
@@ -60,7 +60,7 @@ async fn undeliverable_item(api: &Api) -> ApiResult<Option<AttentionItem>> {
         .flat_map(|route| &route.destinations.remote)
         .filter_map(|to| {
             let result = api.notices.last_result(to)?;
-            (result.fate == NoticeFate::Rejected).then_some((to, result.reply))
+            (result.kind == ResultKind::Failed).then_some((to, result.reply))
         });
     let (names, reasons): (Vec<_>, Vec<_>) = unusable.chain(rejected).unzip();
 

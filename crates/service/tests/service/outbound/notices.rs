@@ -1,7 +1,7 @@
 //! Notices to administrators cause no other mail, and do not count as mail that flows.
 
 use cassmail_mail::Clock as _;
-use cassmail_outbound::NoticeFate;
+use cassmail_outbound::ResultKind;
 use cassmail_service::administration::mail::{MailQueue, VacationPeriod};
 use cassmail_service::{Letter, NoticeMailer};
 use cassmail_telemetry::FlowVerdict;
@@ -43,18 +43,18 @@ async fn add_alias(world: &World, targets: &[&str]) {
 async fn no_answer_to_a_notice_causes_a_report_or_changes_the_flow() {
     let rcpt = format!("RCPT TO:<{ANN}>");
     for has_smarthost in [false, true] {
-        for (command, reply, fate) in [
-            (".", None, NoticeFate::Sent),
-            (".", Some("550 5.7.1 Spam"), NoticeFate::Rejected),
-            (&rcpt, Some("550 5.1.1 No such user"), NoticeFate::Rejected),
-            (&rcpt, Some("450 4.2.0 Later"), NoticeFate::Deferred),
+        for (command, reply, kind) in [
+            (".", None, ResultKind::Sent),
+            (".", Some("550 5.7.1 Spam"), ResultKind::Failed),
+            (&rcpt, Some("550 5.1.1 No such user"), ResultKind::Failed),
+            (&rcpt, Some("450 4.2.0 Later"), ResultKind::Deferred),
         ] {
             let mut world =
                 World::adjusted(|options| options.smarthost = has_smarthost.then(smarthost)).await;
             world.servers.set(command, reply.map(Replies));
 
             let mailer = notify(&mut world, &[BOB, ANN, "nobody@here.example"]).await;
-            assert_eq!(mailer.last_result(&address(ANN)).unwrap().fate, fate);
+            assert_eq!(mailer.last_result(&address(ANN)).unwrap().kind, kind);
             let now = world.node.clock.wall().as_secs();
             assert_eq!(
                 world.node.metrics.sending.verdict(now),
