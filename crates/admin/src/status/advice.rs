@@ -3,16 +3,22 @@
 use crate::api::status::{AttentionItem, AttentionKind as Kind};
 
 impl AttentionItem {
-    /// Its names, and how many it does not name.
+    /// How many names the item leaves out.
+    pub(crate) fn omitted_names(&self) -> u64 {
+        // Items of the queue count messages, and name their destinations.
+        if self.names.is_empty() || matches!(self.kind, Kind::DelayedMail | Kind::HeldMail) {
+            return 0;
+        }
+        self.total.saturating_sub(self.names.len() as u64)
+    }
+
+    /// The names of the item, and how many it leaves out.
     pub fn name_list(&self) -> String {
         let names = self.names.join(", ");
-        let more = self.total.saturating_sub(self.names.len() as u64);
-        // These items count messages, and name their destinations.
-        let is_of_queue = matches!(self.kind, Kind::DelayedMail | Kind::HeldMail);
-        if self.names.is_empty() || more == 0 || is_of_queue {
-            return names;
+        match self.omitted_names() {
+            0 => names,
+            more => format!("{names} and {more} more"),
         }
-        format!("{names} and {more} more")
     }
 
     /// What to do about its kind, followed by its own remedy or cause.

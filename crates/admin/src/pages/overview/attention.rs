@@ -45,11 +45,7 @@ pub(super) async fn list(user: &PageUser) -> Markup {
 }
 
 fn names(user: &PageUser, item: &AttentionItem) -> Markup {
-    let more = item
-        .total
-        .saturating_sub(item.names.len().try_into().unwrap_or(u64::MAX));
-    // For mail, the total counts messages, and the names are destinations.
-    let has_more = more > 0 && !matches!(item.kind, Kind::DelayedMail | Kind::HeldMail);
+    let more = item.omitted_names();
     html! {
         @for (place, name) in item.names.iter().enumerate() {
             @if place > 0 { ", " }
@@ -63,7 +59,7 @@ fn names(user: &PageUser, item: &AttentionItem) -> Markup {
                 _ => (name),
             }
         }
-        @if has_more {
+        @if more > 0 {
             " and "
             @match details(user, item.kind) {
                 Some(path) => a href=(path) { (number(more)) " more" },
