@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 
 use crate::flow::RESULT_TTL;
 
-/// This many refusals in a row are worth a look. Fewer are usual junk.
+/// Minimum number of consecutive refusals that the status reports. Shorter runs are usually spam.
 const MIN_REFUSALS: u64 = 50;
 
 /// The answers to mail from all sources. Times are in seconds since 1970.

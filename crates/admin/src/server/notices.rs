@@ -11,10 +11,10 @@ use futures_util::future::join_all;
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::notices::{NoticeOutcome, NoticeRecipient, NoticeTest, TEST};
 
-/// The time between two looks for the reply of another server.
+/// The time between two polls for the reply of another server.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Maximum number of these looks, which makes 20 seconds.
+/// Maximum number of polls for the reply of another server: 20 seconds in all.
 const MAX_POLLS: usize = 100;
 
 pub(super) fn serve(routes: Routes) -> Routes {

@@ -18,7 +18,8 @@ const DAY: u64 = 24 * 3600;
 /// Maximum number of notices in any 24 hours.
 const MAX_PER_DAY: usize = 12;
 
-/// So many of them are only for new urgent problems: one that flaps must not hide an outage.
+/// Number of daily notices that are reserved for new urgent problems, so that a flapping problem
+/// cannot hide an outage.
 const RESERVED_PER_DAY: usize = 4;
 
 /// Minimum seconds between two attempts, since another node may still be making the last one.
@@ -29,10 +30,10 @@ const MIN_PAUSE_SECONDS: u64 = 120;
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Ledger {
-    /// The problems that were told, and not their end, by their keys.
+    /// The problems that a notice has reported as open, and none as over, by their keys.
     told: BTreeMap<String, Problem>,
-    /// The keys of those that are no longer listed. Without evidence that they are over, they stay
-    /// in `told`, but they are told again if they come back.
+    /// The keys of told problems that the status no longer lists. Without evidence that they are
+    /// over, they stay in `told`, but they are told again if they come back.
     gone: BTreeSet<String>,
     told_at: u64,
     attempted_at: u64,

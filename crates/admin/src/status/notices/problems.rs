@@ -34,7 +34,7 @@ const MAX_REST: Duration = Duration::from_mins(2);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Problem {
-    /// The same for as long as the problem lasts, whatever its figures and names are.
+    /// Identifies the problem while its figures and names change.
     pub(super) key: String,
     pub(super) is_urgent: bool,
     pub(super) evidence: Evidence,

@@ -98,19 +98,14 @@ impl SmtpService {
         let used = self.quotas.exact_count(account, limits).await?;
         let takes_last_room =
             limits.fullness(used.plus(Usage::of_one(WARNING_BYTES))) == Fullness::Full;
-        match self
-            .quotas
-            .usage_under(account, limits, Some(used))
-            .await?
-            .fullness()
-        {
+        let usage = self.quotas.usage_under(account, limits, Some(used)).await?;
+        match usage.fullness() {
             Fullness::Ample => return Ok(()),
-            // The next message would be deferred because of the warning, so that waits for it.
-            Fullness::Nearly if takes_last_room => {
-                return Ok(());
-            }
+            // The warning must not defer the next message, so it comes after that message.
+            Fullness::Nearly if takes_last_room => return Ok(()),
             Fullness::Nearly | Fullness::Full => {}
         }
+
         // A full mailbox that nobody empties must not grow by a warning each week.
         if limits.are_as_good_as_reached(used) && used.messages == last.messages {
             return set.put(store, KEY, &LastWarning { at: now, ..last }).await;
@@ -119,7 +114,7 @@ impl SmtpService {
             return Ok(());
         };
 
-        // It is recorded first, so that no fault repeats it.
+        // The warning is recorded first: a crash can delay it by a week, but cannot repeat it.
         let warning = LastWarning {
             at: now,
             messages: used.messages + 1,
