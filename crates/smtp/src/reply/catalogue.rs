@@ -253,11 +253,11 @@ impl Reply {
     }
 
     pub(crate) fn line_too_long() -> Self {
-        Self::never(0, (5, 2), "InputLine too long")
+        Self::never(0, (5, 2), "Line too long")
     }
 
     pub(crate) fn auth_line_too_long() -> Self {
-        Self::never(0, (5, 6), "InputLine too long")
+        Self::never(0, (5, 6), "Line too long")
     }
 
     pub(crate) fn control_character() -> Self {
