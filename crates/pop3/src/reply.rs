@@ -157,6 +157,7 @@ impl Reply {
             LoginRefusal::Wrong => Self::coded(ResponseCode::Auth, Text::LoginFailed),
             LoginRefusal::TryLater => Self::try_later(),
             LoginRefusal::TooMany => Self::coded(ResponseCode::SysTemp, Text::TooManyLogins),
+            LoginRefusal::TooManySessions => Self::maildrop_refused(MaildropRefusal::TooMany),
         }
     }
 

@@ -195,7 +195,7 @@ impl SmtpHandler {
             self.session_guard = self.service.session_counter.begin(user.id, max_sessions);
             if self.session_guard.is_none() {
                 self.emit(Event::TooManySessions(Some(&user.address)));
-                return Err(LoginRefusal::TooMany);
+                return Err(LoginRefusal::TooManySessions);
             }
         }
         self.account = Some(user.id);

@@ -181,10 +181,15 @@ impl Reply {
     }
 
     pub(crate) fn too_many_logins() -> Self {
+        Self::try_later(54, (7, 0), "Too many failed logins, try again later")
+            .because(RejectReason::TooMany)
+    }
+
+    pub(crate) fn too_many_sessions() -> Self {
         Self::try_later(
             54,
             (7, 0),
-            "Too many failed logins or open sessions, try again later",
+            "Too many open sessions of this account, use fewer connections at once",
         )
         .because(RejectReason::TooMany)
     }
@@ -606,6 +611,7 @@ mod tests {
             Reply::too_many_recipients,
             Reply::login_later,
             Reply::too_many_logins,
+            Reply::too_many_sessions,
             Reply::too_many_messages,
             Reply::too_many_recipients_from_you,
             Reply::too_many_remote_recipients,

@@ -42,9 +42,11 @@ pub enum LoginRefusal {
     Wrong,
     /// An internal error, or too many logins at once: 454 4.7.0, `-ERR [SYS/TEMP]`.
     TryLater,
-    /// Too many failed logins from this source or for this account, or too many sessions of the
-    /// account: 454 4.7.0, `-ERR [SYS/TEMP]`, so that no client asks the user for another password.
+    /// Too many failed logins from this source or for this account: 454 4.7.0, `-ERR [SYS/TEMP]`,
+    /// so that no client asks the user for another password.
     TooMany,
+    /// The account has too many open sessions: 454 4.7.0, `-ERR [SYS/TEMP]`.
+    TooManySessions,
 }
 
 /// The result of a successful login, for the client.

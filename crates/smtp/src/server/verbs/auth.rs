@@ -219,6 +219,7 @@ fn refused(user: &str, refusal: LoginRefusal, context: &mut Context<'_>) -> Comm
         LoginRefusal::Wrong => Reply::wrong_credentials(),
         LoginRefusal::TryLater => Reply::login_later(),
         LoginRefusal::TooMany => Reply::too_many_logins(),
+        LoginRefusal::TooManySessions => Reply::too_many_sessions(),
     };
     count(reply, legible(user.as_bytes()), context)
 }
