@@ -41,10 +41,12 @@ pub(crate) async fn check_authors(
         return Ok(Ok(served_parent(account.domain(), directory).await?));
     }
     let (mut here, mut elsewhere) = (None, Vec::new());
+    let mut is_agent = false;
     for (field, author) in authors {
         match directory.resolve(author).await? {
             Resolution::Found(to) if to.include(id) => {
                 here.get_or_insert_with(|| author.domain().clone());
+                is_agent |= AGENT_FIELDS.contains(field);
             }
             Resolution::NotLocal => elsewhere.push(author),
             Resolution::Found(_) | Resolution::Unknown | Resolution::Disabled => {
@@ -59,13 +61,14 @@ pub(crate) async fn check_authors(
     let listed = further_senders(store, id).await?;
     let listed: Vec<Address> = listed.iter().map(|one| directory.canonical(one)).collect();
     let is_foreign = |author: &&Address| !listed.contains(&directory.canonical(author));
-    let foreign = elsewhere.into_iter().find(is_foreign);
-    Ok(foreign.map_or(Ok(here), |author| {
-        Err(AuthorRefusal::NotAllowed(Box::new(ForeignAuthor {
+    Ok(match elsewhere.into_iter().find(is_foreign) {
+        None => Ok(here),
+        Some(_) if is_agent => Err(AuthorRefusal::Redirected),
+        Some(author) => Err(AuthorRefusal::NotAllowed(Box::new(ForeignAuthor {
             account: account.clone(),
             author: author.clone(),
-        })))
-    }))
+        }))),
+    })
 }
 
 /// The nearest domain that is served here and contains a host. DMARC accepts its signature for

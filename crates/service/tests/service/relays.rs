@@ -97,6 +97,17 @@ async fn a_device_has_the_addresses_and_limits_of_its_account() {
 }
 
 #[tokio::test]
+async fn a_redirected_message_gets_the_advice_to_forward_it() {
+    let node = with_relay(|_| ()).await;
+    for field in ["Resent-From", "Sender"] {
+        let authors = format!("stranger@far.example\r\n{field}: {CAROL}");
+        let replies = scan(&node, SCANNER, CAROL, &authors).await;
+        assert!(replies.contains("instead of redirecting it"), "{replies}");
+        assert!(!replies.contains("stranger"), "{replies}");
+    }
+}
+
+#[tokio::test]
 async fn a_proxy_never_relays() {
     let is_proxy = |address| address == IpAddr::from([192, 0, 2, 5]);
     let node = with_relay(|options| options.smtp.proxies = Proxies::new(is_proxy)).await;

@@ -508,6 +508,11 @@ impl Reply {
                 "{field} address rejected: not owned by user, use the address of your account or \
                  one of its aliases"
             ),
+            AuthorRefusal::Redirected => String::from(
+                "From address rejected: not owned by user. Forward the message of another author \
+                 instead of redirecting it. If the address is yours, an administrator can allow \
+                 it: cassmail account senders",
+            ),
             AuthorRefusal::NotAllowed(foreign) => format!(
                 "From address rejected: not owned by user. An administrator can allow it: \
                  cassmail account senders {} --add {}",

@@ -292,6 +292,8 @@ pub enum AuthorRefusal {
     NotYours(&'static str),
     /// The field has an address in another domain that the account may not use.
     NotAllowed(Box<ForeignAuthor>),
+    /// The author is in another domain, and `Resent-From` or `Sender` names the account.
+    Redirected,
 }
 
 /// An address in `From` that an administrator has to allow.
