@@ -59,7 +59,7 @@ impl Word {
         let rest = rest.strip_prefix('=')?;
         // A language may follow the charset (RFC 2231 5).
         let label = label.split('*').next()?;
-        let charset = Encoding::for_label_no_replacement(label.as_bytes())?;
+        let charset = crate::charset::with_label(label)?;
         let bytes = match method {
             "B" | "b" => BASE64_STANDARD_NO_PAD
                 .decode(encoded.trim_end_matches('='))

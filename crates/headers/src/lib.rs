@@ -35,6 +35,7 @@
 
 mod addresses;
 mod author_domains;
+mod charset;
 mod date;
 mod decoded;
 mod editor;

@@ -145,7 +145,7 @@ fn decode_start_of_base64(encoded: &[u8]) -> Vec<u8> {
 /// The charset in which to decode `text`. It is guessed if `label` is unknown, ASCII or Latin-1,
 /// since scripts and devices then often send UTF-8 or Windows-1252.
 fn charset(label: &str, text: &[u8], may_be_cut: bool) -> &'static Encoding {
-    let declared = Encoding::for_label_no_replacement(label.as_bytes());
+    let declared = crate::charset::with_label(label);
     // `encoding_rs` reads the names of ASCII and Latin-1 as Windows-1252.
     let declared = declared.filter(|&charset| charset != WINDOWS_1252);
 
