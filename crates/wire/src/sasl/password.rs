@@ -7,12 +7,14 @@ use super::text::text;
 /// RFC 4616 2: `[authzid] NUL authcid NUL passwd`. Acting for another user is not offered, so the
 /// authorization identity has to be empty or the same name, with or without its domain.
 pub(super) fn plain(message: &[u8]) -> SaslStep {
-    let mut parts = message.split(|&byte| byte == 0).map(text);
-    let parts = (parts.next(), parts.next(), parts.next(), parts.next());
-    let (Some(authorized), Some(user), Some(password), None) = parts else {
+    let mut parts = message.splitn(4, |&byte| byte == 0).map(text);
+    let (Some(authorized), Some(user), Some(password)) = (parts.next(), parts.next(), parts.next())
+    else {
         return SaslStep::Malformed;
     };
-    if user.is_empty() {
+    // Some clients send the NUL that ends a string in C, and Apache James accepts that.
+    let has_more = parts.next().is_some_and(|rest| !rest.is_empty());
+    if user.is_empty() || has_more {
         return SaslStep::Malformed;
     }
     if !(authorized.is_empty() || is_same_name(&authorized, &user)) {
@@ -53,6 +55,7 @@ mod tests {
             plain(b"\0tim\0tanstaaftanstaaf"),
             attempt("tim", "tanstaaftanstaaf")
         );
+        assert_eq!(plain(b"\0tim\0x\0"), attempt("tim", "x"));
         assert_eq!(plain(b"tim\0tim\0p w"), attempt("tim", "p w"));
         assert_eq!(
             plain(b"tim\0tim@a.example\0x"),
