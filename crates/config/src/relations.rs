@@ -670,6 +670,10 @@ fn advice(settings: &Settings) -> Vec<Advice> {
              set to use it need another method; login.scram = false ends this warning",
         ),
         (
+            settings.login.scram_plus && !settings.login.announce_scram,
+            "login.scram_plus has no effect while login.announce_scram is false",
+        ),
+        (
             settings.store.kind == StoreKind::Memory,
             "the store is in memory, all mail is lost when the server stops",
         ),

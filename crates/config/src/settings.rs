@@ -652,6 +652,7 @@ table! {
         remembered_for: Interval [Interval::minutes(1), Interval::minutes(366 * 24 * 60)],
         remembered: u32 [1, 100_000_000],
         scram: bool,
+        announce_scram: bool,
         scram_plus: bool,
         // RFC 7677 4: at least 4096.
         scram_iterations: u32 [4096, 10_000_000],

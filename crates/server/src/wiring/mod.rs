@@ -417,19 +417,25 @@ pub(crate) fn jwks(file: &Path) -> Outcome<Vec<u8>> {
 
 /// The login mechanisms that are offered besides passwords.
 fn sasl_offer(settings: &Settings) -> Offer {
-    // Mechanisms are listed before the user is known, and LDAP needs the password itself.
-    let scram = match (
-        settings.login.scram && !settings.has_ldap(),
-        settings.login.scram_plus,
-    ) {
-        (false, _) => ScramOffer::Absent,
-        (true, false) => ScramOffer::Offered,
-        (true, true) => ScramOffer::WithBinding,
-    };
+    let scram = scram_offer(settings);
     let bearer = settings.oauth.jwks_file.as_ref().map(|_| BearerOffer {
         scope: settings.oauth.scope.clone(),
     });
     Offer { scram, bearer }
+}
+
+fn scram_offer(settings: &Settings) -> ScramOffer {
+    let login = &settings.login;
+    // Mechanisms are listed before the user is known, and LDAP needs the password itself.
+    if !login.scram || settings.has_ldap() {
+        ScramOffer::Absent
+    } else if !login.announce_scram {
+        ScramOffer::Hidden
+    } else if login.scram_plus {
+        ScramOffer::WithBinding
+    } else {
+        ScramOffer::Offered
+    }
 }
 
 /// Whether there is a certificate to offer TLS with.

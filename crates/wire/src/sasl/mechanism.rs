@@ -90,6 +90,9 @@ pub enum ScramOffer {
     Offered,
     /// SCRAM is offered, and the mechanism with channel binding is announced.
     WithBinding,
+    /// SCRAM works for clients that are set to use it, but is not announced: others would choose it
+    /// for accounts that have no keys.
+    Hidden,
     /// SCRAM is switched off in the configuration.
     Absent,
 }
@@ -129,8 +132,11 @@ impl Offer {
     }
 
     fn announces(&self, mechanism: Mechanism, channel: Channel<'_>) -> bool {
-        let is_quiet =
-            mechanism == Mechanism::ScramSha256Plus && self.scram != ScramOffer::WithBinding;
+        let is_quiet = match mechanism {
+            Mechanism::ScramSha256Plus => self.scram != ScramOffer::WithBinding,
+            Mechanism::ScramSha256 => self.scram == ScramOffer::Hidden,
+            _ => false,
+        };
         !is_quiet && self.has(mechanism, channel)
     }
 
@@ -223,6 +229,19 @@ mod tests {
             bearer: None,
         };
         assert_eq!(announced(&passwords, Channel::Tls(&bound)), "PLAIN LOGIN");
+    }
+
+    #[test]
+    fn hidden_scram_works_without_being_announced() {
+        let offer = Offer {
+            scram: ScramOffer::Hidden,
+            bearer: None,
+        };
+        assert_eq!(announced(&offer, Channel::Clear), "PLAIN LOGIN");
+        assert_eq!(
+            offer.find("SCRAM-SHA-256", Channel::Clear),
+            Some(Mechanism::ScramSha256)
+        );
     }
 
     #[test]

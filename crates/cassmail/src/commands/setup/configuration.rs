@@ -30,25 +30,54 @@ impl Families {
     }
 }
 
+/// What the store holds before this server is set up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Installation {
+    New,
+    /// Other servers serve this number of domains.
+    Joined {
+        domains: usize,
+    },
+}
+
+impl Installation {
+    /// Whether the postmaster gets the notices. One of several domains may be that of a customer,
+    /// and notices name the accounts of all.
+    pub(super) fn notifies_postmaster(self) -> bool {
+        matches!(self, Self::New | Self::Joined { domains: 1 })
+    }
+
+    /// The lines about SCRAM. The clients of other servers may rely on its announcement.
+    fn scram_lines(self) -> &'static str {
+        match self {
+            Self::New => {
+                "# Clients that choose SCRAM would be refused after an import of password hashes.\n\
+                 announce_scram = false"
+            }
+            Self::Joined { .. } => "# If the other servers set announce_scram, copy it to here.",
+        }
+    }
+}
+
 /// The text of the file. `listeners` are the default ones, `cluster` has the lines for Cassandra.
-/// With `notifies_postmaster`, the postmaster of the domain gets the notices.
 pub(super) fn text(
     server: &NewServer,
     [chain, key]: [&Path; 2],
     families: Families,
     listeners: &[Listener],
     cluster: &str,
-    notifies_postmaster: bool,
+    installation: Installation,
 ) -> String {
     let NewServer {
         domain, hostname, ..
     } = server;
     let (chain, key) = (chain.display(), key.display());
-    let notified = if notifies_postmaster {
+    let notified = if installation.notifies_postmaster() {
         format!("\"postmaster@{domain}\"")
     } else {
         String::new()
     };
+    let scram = installation.scram_lines();
 
     let mut text = format!(
         "# The configuration of cassmail, written by cassmail setup.\n\
@@ -82,6 +111,7 @@ pub(super) fn text(
          [login]\n\
          # Shorter passwords are refused, also in imports and by the API.\n\
          min_password_length = {ADVISED_PASSWORD_LENGTH}\n\
+         {scram}\n\
          {cluster}\n\
          [tls]\n\
          # After each renewal by certbot, a hook of the package replaces both files.\n\
@@ -139,6 +169,14 @@ mod tests {
     use super::*;
 
     fn written(families: Families, more: &str) -> cassmail_config::Loaded {
+        written_for(Installation::New, families, more)
+    }
+
+    fn written_for(
+        installation: Installation,
+        families: Families,
+        more: &str,
+    ) -> cassmail_config::Loaded {
         let server = NewServer {
             domain: "b\u{fc}cher.example".parse().unwrap(),
             hostname: "mail.xn--bcher-kva.example".parse().unwrap(),
@@ -146,7 +184,7 @@ mod tests {
         };
         let files = ["/etc/cassmail/a.pem", "/etc/cassmail/b.pem"].map(Path::new);
         let defaults = load(None, []).unwrap().settings.listeners;
-        let text = text(&server, files, families, &defaults, "", true) + more;
+        let text = text(&server, files, families, &defaults, "", installation) + more;
         load(Some(("cassmail.toml", &text)), []).unwrap()
     }
 
@@ -169,6 +207,18 @@ mod tests {
         assert_eq!(key, Some(Path::new("/etc/cassmail/b.pem")));
         let defaults = load(None, []).unwrap();
         assert_eq!(loaded.settings.listeners, defaults.settings.listeners);
+    }
+
+    #[test]
+    fn only_a_new_installation_hides_scram() {
+        for (installation, is_announced) in [
+            (Installation::New, false),
+            (Installation::Joined { domains: 1 }, true),
+        ] {
+            let login = written_for(installation, Families::Both, "").settings.login;
+            assert!(login.scram);
+            assert_eq!(login.announce_scram, is_announced);
+        }
     }
 
     #[test]

@@ -32,7 +32,7 @@ use cassmail_server::settings::{self, Target};
 use self::acme::Authority;
 use self::cassandra::Cluster;
 use self::certificate::CertificateOrigin;
-use self::configuration::Families;
+use self::configuration::{Families, Installation};
 use self::questions::{AnswerSource, NewServer, Question, Subject};
 use self::service_user::{ServiceUser, run_with_line};
 use super::password::PasswordSource;
@@ -254,12 +254,17 @@ impl Setup<'_> {
             opened.with_context(failed).map_err(Failure::unavailable)?;
         }
 
-        // One of several domains may be that of a customer, and notices name the accounts of all.
-        let is_only_domain = self
-            .cluster
-            .as_ref()
-            .is_none_or(|cluster| cluster.domains.len() <= 1);
-        if !is_only_domain {
+        let installation = match self.cluster.as_ref().map(|cluster| cluster.domains.len()) {
+            None | Some(0) => Installation::New,
+            Some(domains) => Installation::Joined { domains },
+        };
+        if installation != Installation::New {
+            print::remark(format!(
+                "SCRAM: announced; if the other servers set login.announce_scram, copy it into \
+                 {INSTALLED_CONFIGURATION}"
+            ));
+        }
+        if !installation.notifies_postmaster() {
             print::remark(format!(
                 "notices: off, since there are several domains; copy notices.to from another \
                  server into {INSTALLED_CONFIGURATION}"
@@ -275,7 +280,7 @@ impl Setup<'_> {
             families,
             listeners,
             &cluster,
-            is_only_domain,
+            installation,
         );
         text.extend(
             self.authority
