@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 
 use crate::activity::Activity;
 use crate::login::password::PasswordError;
-use crate::login::{LoggedIn, LoginFailure};
+use crate::login::{LoggedIn, LoginFailure, NO_SCRAM_KEYS};
 use crate::smtp::Transaction;
 use crate::trace_recorder::TraceRecorder;
 
@@ -132,7 +132,7 @@ impl Events {
     ) -> LoginRefusal {
         self.emit(peer, Event::LoginFailed(user, failure));
         match failure {
-            LoginFailure::Wrong(_) => LoginRefusal::Wrong,
+            LoginFailure::Wrong(_) | LoginFailure::NoScramKeys => LoginRefusal::Wrong,
             LoginFailure::TooMany(_) => LoginRefusal::TooMany,
             LoginFailure::OldServer(_)
             | LoginFailure::Ldap(_)
@@ -149,6 +149,11 @@ impl Events {
             LoginFailure::Wrong(reason) => tracing::info!(
                 event = name::LOGIN_REFUSED, session.id = %peer.session,
                 client.address = %client, user, reason
+            ),
+            // Without the field `reason`, fail2ban counts no guess either.
+            LoginFailure::NoScramKeys => tracing::info!(
+                event = name::LOGIN_REFUSED, session.id = %peer.session,
+                client.address = %client, user, error = NO_SCRAM_KEYS
             ),
             LoginFailure::TooMany(limit) => {
                 self.metrics.limited(*limit);
@@ -497,6 +502,7 @@ fn refused_by_pop3(
 fn refused_login(user: &str, failure: &LoginFailure) -> EventKind {
     let (reason, text) = match failure {
         LoginFailure::Wrong(reason) => (RejectReason::Login, (*reason).to_owned()),
+        LoginFailure::NoScramKeys => (RejectReason::Login, NO_SCRAM_KEYS.to_owned()),
         LoginFailure::TooMany(limit) => {
             (RejectReason::TooMany, format!("too many: {}", limit.text()))
         }

@@ -54,6 +54,10 @@ use upgrades::{CredentialUpgrades, OutdatedCredentials};
 /// A login that takes longer reads the credentials again.
 const MAX_CREDENTIALS_AGE: Duration = Duration::from_secs(1);
 
+/// What the operator reads about [`LoginFailure::NoScramKeys`].
+pub(crate) const NO_SCRAM_KEYS: &str = "the client chose SCRAM, for which the account has no keys; \
+                                        set login.announce_scram = false";
+
 /// Options of logins.
 #[derive(Debug, Clone)]
 pub struct LoginOptions {
@@ -107,6 +111,8 @@ impl LoggedIn {
 pub enum LoginFailure {
     /// Wrong credentials. The text gives the reason, which only the operator may see.
     Wrong(&'static str),
+    /// A SCRAM proof for an account that has no keys. The client hears the same as for a wrong one.
+    NoScramKeys,
     /// Refused without a check, since this limit is reached.
     TooMany(Limit),
     /// The old server of the domain, which alone knows the password, could not check it.
@@ -333,6 +339,7 @@ impl Logins {
 
         let outcome = match &verdict {
             Ok(_) => AttemptOutcome::Correct,
+            Err(LoginFailure::NoScramKeys) => AttemptOutcome::Unverifiable,
             Err(failure) if self.is_guess(name, failure) => {
                 AttemptOutcome::Wrong(secret_of(&login.proof).or(former.as_ref()))
             }
@@ -353,7 +360,7 @@ impl Logins {
             // one that LDAP has not seen, if the right password would have been recognized here.
             LoginFailure::Wrong(_) | LoginFailure::OldServer(_) | LoginFailure::TooMany(_) => true,
             LoginFailure::Ldap(_) => self.ldap.knows_password(name),
-            LoginFailure::Overloaded | LoginFailure::Fault(_) => false,
+            LoginFailure::NoScramKeys | LoginFailure::Overloaded | LoginFailure::Fault(_) => false,
         }
     }
 
@@ -504,7 +511,17 @@ impl Logins {
                 self.match_password(client, password, found.as_ref(), service)
                     .await?
             }
-            Proof::Scram(proof) => match_scram(found.as_ref(), proof, service),
+            Proof::Scram(proof) => {
+                let matched = match_scram(found.as_ref(), proof, service);
+                // App passwords may have keys all the same, but they are too long to be guessed.
+                let lacks_keys = found
+                    .as_ref()
+                    .is_some_and(|found| found.credentials.scram_sha_256.is_none());
+                if matched.is_none() && lacks_keys {
+                    return Err(LoginFailure::NoScramKeys);
+                }
+                matched
+            }
             Proof::Token(_) => None,
         };
         verdict(found, matched)

@@ -75,6 +75,8 @@ pub(crate) enum AttemptOutcome<'a> {
     Correct,
     /// They are wrong; with the password, if the mechanism reveals it.
     Wrong(Option<&'a Secret>),
+    /// The account has nothing to compare them with. That is no guess, but is delayed like one.
+    Unverifiable,
     /// Unknown, because the server failed to check them.
     Unknown,
 }
@@ -244,7 +246,7 @@ impl LoginThrottle {
     }
 
     /// Records how an attempt ended. Returns the delay of its answer, which is zero unless the
-    /// password was wrong.
+    /// client is told that the password was wrong.
     pub(crate) fn finish(
         &self,
         attempt: Attempt,
@@ -257,6 +259,13 @@ impl LoginThrottle {
                 self.give_back(tables, &attempt);
                 remember_source(tables, &attempt, now);
             }),
+            AttemptOutcome::Unverifiable => {
+                return self.with(|tables| {
+                    let delay = self.delay(tables, &attempt, now);
+                    self.give_back(tables, &attempt);
+                    delay
+                });
+            }
             AttemptOutcome::Wrong(password) => {
                 let fingerprint = password.map(|password| self.fingerprint_for(&attempt, password));
                 return self.with(|tables| {

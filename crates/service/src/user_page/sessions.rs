@@ -16,7 +16,7 @@ use super::{UserPageError, UserPageResult, UserPageService, digest};
 use crate::administration::accounts::ActingUser;
 use crate::administration::administrators::{AdminIdentity, draw_secret};
 use crate::login::password::PasswordError;
-use crate::login::{LoggedIn, LoginFailure};
+use crate::login::{LoggedIn, LoginFailure, NO_SCRAM_KEYS};
 use crate::policy::retention::{RetentionLimits, RetentionMode};
 
 /// A session ends this long after its login. Using it does not prolong it: that would cost a write,
@@ -248,6 +248,7 @@ impl UserPageService {
                 );
                 return UserPageError::TooManyLogins;
             }
+            LoginFailure::NoScramKeys => NO_SCRAM_KEYS.to_owned(),
             LoginFailure::OldServer(error) => chain(error).to_string(),
             LoginFailure::Ldap(error) => error.clone(),
             LoginFailure::Overloaded => PasswordError::Overloaded.to_string(),

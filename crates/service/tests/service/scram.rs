@@ -60,6 +60,7 @@ async fn try_scram(
     {
         Ok((_, success)) => Ok(success),
         Err(LoginFailure::Wrong(reason)) => Err(reason),
+        Err(LoginFailure::NoScramKeys) => Err("no keys"),
         Err(fault) => panic!("{fault:?}"),
     }
 }
@@ -188,12 +189,30 @@ async fn an_imported_hash_gets_its_keys_at_the_next_login_with_the_password() {
     let node = TestNode::build().await;
     import(&node, "erin@here.example").await;
     let before = challenge(&node, "erin").await;
-    assert_eq!(scram(&node, "erin", PASSWORD).await, "wrong password");
+    assert_eq!(scram(&node, "erin", PASSWORD).await, "no keys");
     assert!(!plain(&node, "erin", "guess").await);
-    assert_eq!(scram(&node, "erin", PASSWORD).await, "wrong password");
+    assert_eq!(scram(&node, "erin", PASSWORD).await, "no keys");
     assert!(plain(&node, "erin", PASSWORD).await);
     assert_eq!(scram(&node, "erin", PASSWORD).await, "in");
     assert_eq!(challenge(&node, "erin").await, before);
+}
+
+#[tokio::test]
+async fn proofs_for_an_account_without_keys_are_delayed_and_block_nobody() {
+    const LOGIN_COUNT: usize = 110;
+    let node = TestNode::build().await;
+    import(&node, "erin@here.example").await;
+
+    for _ in 0..LOGIN_COUNT {
+        assert_eq!(scram(&node, "erin", PASSWORD).await, "no keys");
+    }
+
+    assert_eq!(
+        *node.clock.slept.lock(),
+        [Duration::from_secs(1); LOGIN_COUNT]
+    );
+    assert!(plain(&node, "bob", PASSWORD).await);
+    assert!(plain(&node, "erin", PASSWORD).await);
 }
 
 #[tokio::test]
@@ -205,7 +224,7 @@ async fn a_login_does_not_fail_because_keys_cannot_be_kept() {
     let fault = InjectedFault::Before(ErrorKind::Unavailable(Reason::Engine));
     script.fail(At::Every(Verb::PutCredentials), fault);
     assert!(plain(&node, "erin", PASSWORD).await);
-    assert_eq!(scram(&node, "erin", PASSWORD).await, "wrong password");
+    assert_eq!(scram(&node, "erin", PASSWORD).await, "no keys");
 }
 
 #[tokio::test]
@@ -226,7 +245,7 @@ async fn a_node_without_scram_creates_no_keys() {
     let node = TestNode::without_scram(&TestNode::build().await);
     node.add_account("erin@here.example").await;
     assert!(plain(&node, "erin", PASSWORD).await);
-    assert_eq!(scram(&node, "erin", PASSWORD).await, "wrong password");
+    assert_eq!(scram(&node, "erin", PASSWORD).await, "no keys");
 }
 
 #[tokio::test]
@@ -277,7 +296,7 @@ async fn app_passwords_survive_a_password_change_until_they_are_removed() {
         .await
         .unwrap();
     assert!(!plain(&node, "bob", made.expose()).await);
-    assert_eq!(scram(&node, "bob", made.expose()).await, "wrong password");
+    assert_eq!(scram(&node, "bob", made.expose()).await, "no keys");
 }
 
 #[tokio::test]
