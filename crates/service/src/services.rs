@@ -195,6 +195,7 @@ impl ServiceOptions {
                 queue: 10,
                 min_length: 1,
                 scram: Some(ScramOptions {
+                    is_announced: true,
                     iterations: 16,
                     salt_secret: SaltSecret::of(b"of all nodes"),
                 }),

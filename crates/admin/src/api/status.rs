@@ -206,6 +206,8 @@ pub enum AttentionKind {
     NoPostmaster,
     /// Names: accounts.
     AwaitedImports,
+    /// SCRAM is announced, and accounts have no keys for it. Names: accounts.
+    MissingScramKeys,
     /// A second factor is required, and not set up. Names: administrators.
     MissingSecondFactors,
     /// Names: settings.
@@ -229,6 +231,7 @@ impl AttentionKind {
                 | Self::BlockedAccounts
                 | Self::FailingLogin
                 | Self::AwaitedImports
+                | Self::MissingScramKeys
         )
     }
 }

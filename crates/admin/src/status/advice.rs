@@ -74,6 +74,7 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         | Kind::WrongClocks
         | Kind::RefusedMail
         | Kind::FailingLogin
+        | Kind::MissingScramKeys
         | Kind::Alert
         | Kind::NotChecked
         | Kind::Unknown => return None,

@@ -232,6 +232,9 @@ impl Attention<'_> {
         if may(Scope::AccountsRead) {
             checks.push(("The mailboxes", self.mailboxes().await));
         }
+        if is_of_server && may(Scope::AccountsRead) {
+            checks.push(("The SCRAM keys", self.scram_keys().await));
+        }
         if may(Scope::DomainsRead) {
             checks.push(("The postmasters", self.postmasters().await));
             checks.push(("The DNS records", self.dns_records().await));
@@ -461,6 +464,14 @@ impl Attention<'_> {
         self.add_surveyed(Kind::FullMailboxes, words).await?;
         let words = ["mailbox awaits its import", "mailboxes await their import"];
         self.add_surveyed(Kind::AwaitedImports, words).await
+    }
+
+    async fn scram_keys(&mut self) -> ApiResult<()> {
+        let words = [
+            "account refuses clients that choose SCRAM; set login.announce_scram = false",
+            "accounts refuse clients that choose SCRAM; set login.announce_scram = false",
+        ];
+        self.add_surveyed(Kind::MissingScramKeys, words).await
     }
 
     async fn postmasters(&mut self) -> ApiResult<()> {

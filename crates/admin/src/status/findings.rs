@@ -18,6 +18,7 @@ const MAX_CONCURRENT_CHECKS: usize = 32;
 pub(super) enum Finding {
     IsFull(Address),
     AwaitsImport(Address),
+    LacksScramKeys(Address),
     LacksPostmaster(Domain),
     IsStuck(StuckEntry),
     /// A domain with a finding about its DNS records exists, and is enabled.
@@ -28,7 +29,9 @@ impl Finding {
     /// The domain whose administrators may see it.
     pub(super) fn domain(&self) -> &Domain {
         match self {
-            Self::IsFull(address) | Self::AwaitsImport(address) => address.domain(),
+            Self::IsFull(address) | Self::AwaitsImport(address) | Self::LacksScramKeys(address) => {
+                address.domain()
+            }
             Self::LacksPostmaster(domain) | Self::IsServed(domain) => domain,
             Self::IsStuck(entry) => &entry.owner,
         }
@@ -40,6 +43,12 @@ impl Finding {
             Self::IsFull(address) => administration.survey_account(address).await?.is_full,
             Self::AwaitsImport(address) => {
                 administration.survey_account(address).await?.awaits_import
+            }
+            Self::LacksScramKeys(address) => {
+                administration
+                    .survey_account(address)
+                    .await?
+                    .lacks_scram_keys
             }
             Self::LacksPostmaster(domain) => administration.lacks_postmaster(domain).await?,
             Self::IsStuck(before) => {
@@ -61,7 +70,9 @@ impl Finding {
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::IsFull(address) | Self::AwaitsImport(address) => address.fmt(f),
+            Self::IsFull(address) | Self::AwaitsImport(address) | Self::LacksScramKeys(address) => {
+                address.fmt(f)
+            }
             Self::LacksPostmaster(domain) | Self::IsServed(domain) => domain.fmt(f),
             Self::IsStuck(entry) => entry.destination.fmt(f),
         }

@@ -25,6 +25,7 @@ pub(super) struct KeptSurvey {
     pub(super) omitted: BTreeMap<Kind, usize>,
     full: Vec<String>,
     awaiting_import: Vec<String>,
+    without_scram_keys: Vec<String>,
     without_postmaster: Vec<String>,
 }
 
@@ -41,6 +42,9 @@ impl KeptSurvey {
             let (kind, names) = match finding {
                 Finding::IsFull(_) => (Kind::FullMailboxes, &mut kept.full),
                 Finding::AwaitsImport(_) => (Kind::AwaitedImports, &mut kept.awaiting_import),
+                Finding::LacksScramKeys(_) => {
+                    (Kind::MissingScramKeys, &mut kept.without_scram_keys)
+                }
                 Finding::LacksPostmaster(_) => (Kind::NoPostmaster, &mut kept.without_postmaster),
                 Finding::IsStuck(_) | Finding::IsServed(_) => continue,
             };
@@ -58,9 +62,11 @@ impl KeptSurvey {
             parsed(&self.full).map(|address| (Kind::FullMailboxes, Finding::IsFull(address)));
         let awaiting = parsed(&self.awaiting_import)
             .map(|address| (Kind::AwaitedImports, Finding::AwaitsImport(address)));
+        let without_keys = parsed(&self.without_scram_keys)
+            .map(|address| (Kind::MissingScramKeys, Finding::LacksScramKeys(address)));
         let domains = parsed(&self.without_postmaster)
             .map(|domain| (Kind::NoPostmaster, Finding::LacksPostmaster(domain)));
-        full.chain(awaiting).chain(domains)
+        full.chain(awaiting).chain(without_keys).chain(domains)
     }
 
     /// The last survey, if the cluster is large and that is recent.

@@ -413,6 +413,12 @@ impl<'a> Walk<'a> {
         if found.is_full {
             self.add(Kind::FullMailboxes, Finding::IsFull(address.clone()));
         }
+        if found.lacks_scram_keys {
+            self.add(
+                Kind::MissingScramKeys,
+                Finding::LacksScramKeys(address.clone()),
+            );
+        }
         if found.awaits_import {
             self.add(Kind::AwaitedImports, Finding::AwaitsImport(address));
         }

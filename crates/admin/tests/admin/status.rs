@@ -90,6 +90,24 @@ async fn a_full_mailbox_is_listed_until_its_quota_is_raised() {
 }
 
 #[tokio::test]
+async fn an_account_without_scram_keys_is_named_with_the_setting_until_it_has_keys() {
+    let api = TestApi::with_accounts().await;
+    let path = "/v1/accounts/bob%40here.example/password";
+
+    api.put(
+        path,
+        &json!({ "password_hash": "{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" }),
+    )
+    .await;
+    let shown = item(&api, "missing_scram_keys").await;
+    assert_eq!(shown["names"], json!([BOB]));
+    assert!(shown.to_string().contains("login.announce_scram = false"));
+
+    api.put(path, &json!({ "password": "a password" })).await;
+    assert_eq!(item(&api, "missing_scram_keys").await, Value::Null);
+}
+
+#[tokio::test]
 async fn an_item_has_three_names_and_the_total() {
     let api = TestApi::with_accounts().await;
     for name in ["a", "b", "c", "d", "e"] {

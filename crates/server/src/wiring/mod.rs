@@ -198,6 +198,10 @@ fn password_options(settings: &Settings) -> Outcome<PasswordOptions> {
         Some(ScramOptions {
             iterations: login.scram_iterations,
             salt_secret: salt::secret(settings)?,
+            is_announced: matches!(
+                scram_offer(settings),
+                ScramOffer::Offered | ScramOffer::WithBinding
+            ),
         })
     } else {
         None

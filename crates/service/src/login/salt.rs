@@ -94,6 +94,7 @@ mod tests {
 
     fn salts(secret: &[u8]) -> Salts {
         Salts::new(Some(&ScramOptions {
+            is_announced: true,
             iterations: 5000,
             salt_secret: SaltSecret::of(secret),
         }))

@@ -50,9 +50,10 @@ fn names(user: &PageUser, item: &AttentionItem) -> Markup {
         @for (place, name) in item.names.iter().enumerate() {
             @if place > 0 { ", " }
             @match item.kind {
-                Kind::HeldSenders | Kind::FullMailboxes | Kind::AwaitedImports => {
-                    (user.account(name))
-                }
+                Kind::HeldSenders
+                | Kind::FullMailboxes
+                | Kind::AwaitedImports
+                | Kind::MissingScramKeys => (user.account(name)),
                 Kind::BlockedAccounts => (user.address(name)),
                 Kind::DnsRecords | Kind::NoPostmaster => (user.domain(name)),
                 Kind::MissingSecondFactors => (user.administrator(name)),
@@ -111,6 +112,7 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         Kind::NotChecked
         | Kind::ExpiredMail
         | Kind::FailingLogin
+        | Kind::MissingScramKeys
         | Kind::FailingPart
         | Kind::Alert
         | Kind::UndeliverableNotices

@@ -17,6 +17,8 @@ pub struct AccountSurvey {
     pub is_full: bool,
     /// Whether it awaits its import.
     pub awaits_import: bool,
+    /// Whether it may log in, but has no keys for SCRAM, which this node announces.
+    pub lacks_scram_keys: bool,
     /// The mail in its mailbox; none if the store does not know that without listing it.
     pub usage: Option<Usage>,
     /// The mail in its trash. Only a walk counts it, and only if the trash was ever on.
@@ -88,7 +90,7 @@ impl Administration {
     }
 
     async fn survey(&self, id: AccountId, domain: &DomainEntry) -> AdminResult<AccountSurvey> {
-        let Some((profile, _)) = self.store.account(id).await? else {
+        let Some((profile, credentials)) = self.store.account(id).await? else {
             return Ok(AccountSurvey::default());
         };
         let receiver = Receiver::new(id, profile.quota.over(domain.quota));
@@ -101,6 +103,8 @@ impl Administration {
             trash: None,
             is_full: self.quotas.is_full(receiver).await?,
             awaits_import: profile.awaits_import,
+            lacks_scram_keys: profile.allows_logins()
+                && self.passwords.lacks_scram_keys(&credentials),
         })
     }
 }

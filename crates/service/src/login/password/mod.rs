@@ -62,6 +62,8 @@ pub struct ScramOptions {
     pub iterations: u32,
     /// The secret from which salts are derived.
     pub salt_secret: SaltSecret,
+    /// Whether the listeners announce SCRAM, so that clients may choose it for any account.
+    pub is_announced: bool,
 }
 
 /// Why a password could not be hashed or checked.
@@ -91,6 +93,7 @@ pub struct Passwords {
     salts: Salts,
     /// None if no SCRAM keys are made.
     scram_iterations: Option<u32>,
+    announces_scram: bool,
     /// What an unknown user's password is compared with, so that it takes the same time.
     decoy: Arc<str>,
 }
@@ -117,6 +120,10 @@ impl Passwords {
             min_length: options.min_length,
             salts: Salts::new(options.scram.as_ref()),
             scram_iterations: options.scram.as_ref().map(|scram| scram.iterations),
+            announces_scram: options
+                .scram
+                .as_ref()
+                .is_some_and(|scram| scram.is_announced),
             decoy: decoy.into(),
         })
     }
@@ -207,6 +214,14 @@ impl Passwords {
             scram_sha_256: keys,
             ..Credentials::of_hash(hash)
         })
+    }
+
+    /// Whether a client that chooses an announced mechanism is refused with the right password.
+    pub(crate) fn lacks_scram_keys(&self, credentials: &Credentials) -> bool {
+        self.announces_scram
+            && credentials.has_password()
+            && !credentials.uses_ldap()
+            && credentials.scram_sha_256.is_none()
     }
 
     /// Whether [`Passwords::upgrade`] would change these credentials.
@@ -401,6 +416,7 @@ pub(crate) mod tests {
             queue: 1,
             min_length: 1,
             scram: Some(ScramOptions {
+                is_announced: true,
                 iterations: 16,
                 salt_secret: SaltSecret::of(b"secret"),
             }),
