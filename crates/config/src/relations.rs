@@ -702,6 +702,7 @@ fn client_ca_advice(settings: &Settings) -> Vec<Advice> {
                 "listener {name} refuses the mail of all servers without a client certificate; \
                  remove its client_ca unless the network is closed"
             )),
+            (Role::Mx, None) if settings.smtp.login_on_mx && listener.starttls => open.push(name),
             (Role::Mx | Role::Lmtp, _) => {}
             (_, Some(_)) => protects_logins = true,
             (_, None) => open.push(name),

@@ -463,6 +463,7 @@ table! {
 table! {
     /// `[smtp]`.
     Smtp at "smtp." {
+        login_on_mx: bool,
         // RFC 5321 4.5.3.1.7: at least 64 KiB.
         max_message_size: ByteSize [ByteSize::kib(64), ByteSize::gib(4)],
         // RFC 5321 4.5.3.1.8: at least 100.

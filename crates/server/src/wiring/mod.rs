@@ -37,7 +37,7 @@ use cassmail_service::{
     RetentionOptions, ScramOptions, ServiceOptions, Services, SmtpOptions, ThrottleOptions,
     TraceRecorderOptions,
 };
-use cassmail_smtp::server::StartTlsOffer;
+use cassmail_smtp::server::{AuthOffer, StartTlsOffer};
 use cassmail_store::{MemoryStore, Store};
 use cassmail_store_embedded::{Embedded, Options as EmbeddedOptions};
 use cassmail_telemetry::Metrics;
@@ -465,7 +465,7 @@ pub(crate) fn smtp_options(
     tls: TlsAvailability,
 ) -> Option<cassmail_smtp::server::Options> {
     let base = match listener.role {
-        Role::Mx => cassmail_smtp::server::Options::mx(hostname.clone()),
+        Role::Mx => mx_options(settings, listener, hostname, tls),
         Role::Submission | Role::Submissions => {
             cassmail_smtp::server::Options::submission(hostname.clone())
         }
@@ -496,6 +496,27 @@ pub(crate) fn smtp_options(
         },
         ..base
     })
+}
+
+/// The options of the role `mx`: it accepts logins, or names the ports that do.
+fn mx_options(
+    settings: &Settings,
+    listener: &Listener,
+    hostname: &Domain,
+    tls: TlsAvailability,
+) -> cassmail_smtp::server::Options {
+    let mut options = cassmail_smtp::server::Options::mx(hostname.clone());
+    if settings.smtp.login_on_mx && tls.offered_by(listener) == TlsAvailability::Yes {
+        options.auth = AuthOffer::UnderTls;
+    }
+
+    if tls == TlsAvailability::Yes {
+        let ports = client_settings(settings, |listener| listener.addresses.clone()).submission;
+        let numbers = ports.iter().map(|port| port.number);
+        // Port 0 stands for any free one.
+        options.submission_ports = numbers.filter(|number| *number != 0).collect();
+    }
+    options
 }
 
 /// The options of a POP3 listener.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_directory::Destinations;
 use cassmail_mail::{
-    AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, SenderOptions, Stored,
-    UnixTime,
+    AccountId, Address, Delivery, Domain, MessageId, Moment, RemoteDelivery, ReversePath,
+    SenderOptions, Stored, UnixTime,
 };
 use cassmail_outbound::{
     Outbound, OutgoingText, RECIPIENT_CHECK_TIMEOUT, RecipientCheck, TextToSign,
@@ -110,10 +110,25 @@ impl SmtpHandler {
         Ok(Destinations::remote(address.clone()))
     }
 
+    /// Whether users can send to other servers, and the sender is in a served domain. This only
+    /// chooses the text of a refusal, so an error of the store counts as no.
+    async fn may_relay_after_login(&mut self) -> bool {
+        let reverse_path = self
+            .transaction
+            .as_ref()
+            .map(|open| &open.sender.reverse_path);
+        let Some(ReversePath::Mailbox(sender)) = reverse_path else {
+            return false;
+        };
+        let domain = self.service.directory.cached_domain(sender.domain()).await;
+        self.service.recipient_check().is_some() && matches!(domain, Ok(Some(_)))
+    }
+
     /// Refuses a recipient whose domain is not served. A store without any domain is being set up
     /// or restored, and the mail is probably its own, so the sender has to try again.
     async fn refuse_relay(&mut self) -> RecipientRefusal {
         match self.service.directory.has_domains().await {
+            Ok(true) if self.may_relay_after_login().await => RecipientRefusal::RelayNeedsLogin,
             Ok(true) => RecipientRefusal::NotLocal,
             Ok(false) => RecipientRefusal::NoDomains,
             Err(error) => {

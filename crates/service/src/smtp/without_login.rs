@@ -27,8 +27,8 @@ pub(super) struct RateUsage {
 }
 
 impl SmtpHandler {
-    /// Lets the client send as an account if its address is in the network of a relay. Only for
-    /// listeners that offer no login, and that do not get their mail from another mail server.
+    /// Lets the client send as an account if its address is in the network of a relay, unless it
+    /// logs in. Only for listeners that do not get their mail from another mail server.
     #[must_use]
     pub fn with_relay_networks(mut self) -> Self {
         self.without_login = WithoutLogin::ByNetwork;
@@ -68,6 +68,7 @@ impl SmtpHandler {
         let account = match &self.without_login {
             WithoutLogin::Stranger => return Ok(()),
             WithoutLogin::LocalUser(user) => Some(RelayAccount::clone(user)),
+            WithoutLogin::ByNetwork if sender.user.is_some() => return Ok(()),
             WithoutLogin::ByNetwork => {
                 // Boxed, so that other sessions need no memory for it.
                 let relay = Box::pin(self.service.relays.of_address(self.peer.address.ip()));

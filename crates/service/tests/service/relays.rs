@@ -6,14 +6,16 @@ use std::sync::Arc;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_service::administration::accounts::SendingLimitsChange;
 use cassmail_service::{Proxies, RelayClient, ServiceOptions};
-use cassmail_smtp::server::{Options, Session};
+use cassmail_smtp::server::{AuthOffer, Options, Session};
 use cassmail_store::directory::{AccountState, Bound};
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::{Peer, Rate, Source};
 
-use crate::node::{TestDialogue, TestNode, address, hostname, peer};
+use crate::node::{TestDialogue, TestNode, address, hostname, peer, tls};
 use crate::remote::{queued, switch_on};
 
+const BOB: &str = "bob@here.example";
+const LOGIN: &str = "AUTH PLAIN AGJvYgBvcGVuIHNlc2FtZQ==\r\n";
 const CAROL: &str = "carol@here.example";
 const SCANNER: &str = "192.0.2.7";
 const STORED: &str = "\r\n250 2.0.0 OK: stored as ";
@@ -105,6 +107,62 @@ async fn a_redirected_message_gets_the_advice_to_forward_it() {
         assert!(replies.contains("instead of redirecting it"), "{replies}");
         assert!(!replies.contains("stranger"), "{replies}");
     }
+}
+
+/// The replies of port 25 with TLS to a message for another server.
+async fn send_on_mx(node: &TestNode, auth: AuthOffer, login: &str, sender: &str) -> String {
+    let options = Options {
+        auth,
+        submission_ports: vec![465, 587],
+        ..Options::mx(hostname())
+    };
+    let peer = peer(Some(tls()));
+    let session = Session::new(Arc::new(options), &peer);
+    let handler = node.smtp_service.handler(peer).with_relay_networks();
+
+    let input = format!(
+        "EHLO shop\r\n{login}MAIL FROM:<{sender}>\r\nRCPT TO:<ann@far.example>\r\nDATA\r\n\
+         From: {sender}\r\n\r\norder\r\n.\r\nQUIT\r\n"
+    );
+    TestDialogue::begin(session, handler)
+        .whole(input.as_bytes())
+        .await
+}
+
+#[tokio::test]
+async fn a_login_on_port_25_counts_inside_and_outside_the_network_of_a_relay() {
+    for node in [
+        with_relay(|_| ()).await,
+        TestNode::adjusted(switch_on).await,
+    ] {
+        let replies = send_on_mx(&node, AuthOffer::UnderTls, LOGIN, BOB).await;
+        assert!(replies.contains(STORED), "{replies}");
+        let bob = node.directory.account(&address(BOB)).await.unwrap();
+        assert_eq!(queued(&node).await[0].account, bob);
+
+        let replies = send_on_mx(&node, AuthOffer::UnderTls, LOGIN, CAROL).await;
+        assert!(replies.contains("\r\n553 5.7.1 "), "{replies}");
+    }
+}
+
+#[tokio::test]
+async fn refusals_on_port_25_tell_only_users_where_to_log_in() {
+    let node = TestNode::adjusted(switch_on).await;
+    for (auth, login, sender, expected) in [
+        (AuthOffer::Never, LOGIN, BOB, "here, use port 465 or 587"),
+        (
+            AuthOffer::Never,
+            "",
+            BOB,
+            "denied: log in on port 465 or 587",
+        ),
+        (AuthOffer::UnderTls, "", BOB, "denied: log in first"),
+        (AuthOffer::Never, "", "ben@far.example", "denied\r\n"),
+    ] {
+        let replies = send_on_mx(&node, auth, login, sender).await;
+        assert!(replies.contains(expected), "{replies}");
+    }
+    assert_eq!(queued(&node).await, []);
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use cassmail_wire::{ConnectionRefusal, TextFault};
 
 use super::{Class, Reply, WireText};
 use crate::path::PathError;
-use crate::server::{AuthorRefusal, Role};
+use crate::server::{AuthOffer, AuthorRefusal, Options, Role};
 
 /// The confirmation of a stored message.
 impl Reply {
@@ -372,6 +372,15 @@ impl Reply {
         Self::never(30, (7, 0), "Must issue a STARTTLS command first")
     }
 
+    /// For AUTH on a listener without logins; `ports` are those of submission.
+    pub(crate) fn login_not_offered(ports: &[u16]) -> Self {
+        match port_list(ports) {
+            Some(ports) => Self::not_offered()
+                .with_text(format!("Authentication not enabled here, use port {ports}")),
+            None => Self::not_offered(),
+        }
+    }
+
     pub(crate) fn login_first() -> Self {
         Self::never(30, (7, 0), "Authentication required")
     }
@@ -421,6 +430,17 @@ impl Reply {
 
     pub(crate) fn not_local() -> Self {
         Self::never(50, (7, 1), "Relay access denied").because(RejectReason::NotLocal)
+    }
+
+    /// Refuses relaying to a user whose client has found no AUTH, and has continued without it.
+    pub(crate) fn relay_needs_login(options: &Options) -> Self {
+        let advice = match (options.auth, port_list(&options.submission_ports)) {
+            (AuthOffer::Never, None) => return Self::not_local(),
+            (AuthOffer::Never, Some(ports)) => format!("log in on port {ports}"),
+            (AuthOffer::UnderTls, _) => "log in first, after STARTTLS".to_owned(),
+            (AuthOffer::Always, _) => "log in first".to_owned(),
+        };
+        Self::not_local().with_text(format!("Relay access denied: {advice}"))
     }
 
     /// RFC 3463 3.4: the system is not configured to accept this message.
@@ -561,6 +581,12 @@ impl Reply {
     pub(crate) fn mail_loop() -> Self {
         Self::never(54, (4, 6), "Too many hops").because(RejectReason::Loop)
     }
+}
+
+/// Ports as a text such as `465 or 587`; `None` if there are none.
+fn port_list(ports: &[u16]) -> Option<String> {
+    let numbers: Vec<_> = ports.iter().map(u16::to_string).collect();
+    (!numbers.is_empty()).then(|| numbers.join(" or "))
 }
 
 /// An address as a part of a command that people copy. Others than plain ones get a placeholder,

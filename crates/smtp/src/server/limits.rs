@@ -17,6 +17,8 @@ pub struct Options {
     pub starttls: StartTlsOffer,
     /// When clients may log in.
     pub auth: AuthOffer,
+    /// The ports that refusals name to users who cannot log in on this listener.
+    pub submission_ports: Vec<u16>,
     /// The mechanisms besides passwords.
     pub sasl: Offer,
     /// What happens to a bare LF in a message.
@@ -33,6 +35,7 @@ impl Options {
             role: Role::Mx,
             starttls: StartTlsOffer::Offered,
             auth: AuthOffer::Never,
+            submission_ports: Vec::new(),
             sasl: Offer::default(),
             bare_lf: BareLf::Refuse,
             limits: Limits::default(),

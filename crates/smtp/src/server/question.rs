@@ -175,6 +175,8 @@ pub enum RecipientRefusal {
     Unknown,
     /// The domain is not hosted here, and this client may not relay: 550 5.7.1.
     NotLocal,
+    /// The domain is not hosted here, but that of the sender is, who has not logged in: 550 5.7.1.
+    RelayNeedsLogin,
     /// The server has no domain yet, so it cannot tell whether the address is its own.
     NoDomains,
     /// The account or its domain is disabled: 550 5.2.1.

@@ -39,7 +39,7 @@ pub(super) fn proceed(
 
 fn check(state: &State, context: &Context<'_>) -> Option<Reply> {
     if context.options.auth == AuthOffer::Never {
-        return Some(Reply::not_offered());
+        return Some(Reply::login_not_offered(&context.options.submission_ports));
     }
     match state.hello() {
         Some(hello) if hello.kind == HelloKind::Extended => {}

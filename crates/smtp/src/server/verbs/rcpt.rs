@@ -71,6 +71,11 @@ pub(super) fn answered(
         Err(RecipientRefusal::NotLocal) if context.facts.user.is_some() => {
             refuse(transaction, recipient, Reply::cannot_send_there())
         }
+        Err(RecipientRefusal::RelayNeedsLogin) => refuse(
+            transaction,
+            recipient,
+            Reply::relay_needs_login(context.options),
+        ),
         Err(refusal) => refuse(transaction, recipient, reply_to(refusal, recipient)),
     }
 }
@@ -78,7 +83,7 @@ pub(super) fn answered(
 pub(super) fn reply_to(refusal: RecipientRefusal, recipient: &Recipient) -> Reply {
     match refusal {
         RecipientRefusal::Unknown => Reply::unknown_recipient(),
-        RecipientRefusal::NotLocal => Reply::not_local(),
+        RecipientRefusal::NotLocal | RecipientRefusal::RelayNeedsLogin => Reply::not_local(),
         RecipientRefusal::NoDomains => Reply::no_domains(),
         RecipientRefusal::Disabled => Reply::disabled_recipient(),
         RecipientRefusal::Restricted => Reply::login_required_for_recipient(),
