@@ -187,6 +187,7 @@ impl ServiceOptions {
                 },
             },
             passwords: PasswordOptions {
+                free_memory: || None,
                 memory_kib: 8,
                 iterations: 1,
                 parallelism: 1,

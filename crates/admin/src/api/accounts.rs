@@ -238,6 +238,12 @@ pub struct ImportResult {
     #[schema(required = true)]
     pub canonical_address: String,
     pub problem: Option<String>,
+    /// Whether clients that choose SCRAM are refused until a login with the password.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_scram_keys: bool,
+    /// The memory that its password hash needs, if that is much for the machine of the server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub large_hash_bytes: Option<u64>,
     #[serde(flatten)]
     pub sources: SourcesInfo,
 }

@@ -98,6 +98,9 @@ pub struct ImportReport {
     pub without_password: u64,
     /// The number of created accounts with a short password.
     pub short_passwords: u64,
+    /// The number of created accounts that refuse clients which choose the announced SCRAM.
+    #[serde(default)]
+    pub without_scram_keys: u64,
 }
 
 /// What a file has.

@@ -125,10 +125,7 @@ impl Batches<'_> {
                 } else {
                     self.created.insert(result.canonical_address.clone());
                     record(self.report, account);
-                    if let Some(remark) = result.sources.remark() {
-                        self.report
-                            .note(account.line, format!("this account {remark}"));
-                    }
+                    record_remarks_of_server(self.report, account.line, result);
                 }
             }
         }
@@ -209,6 +206,22 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
         ImportedPassword::Clear(text) => {
             report.short_passwords += u64::from(is_short_password(text));
         }
+    }
+}
+
+fn record_remarks_of_server(report: &mut ImportReport, line: usize, result: &ImportResult) {
+    report.without_scram_keys += u64::from(result.lacks_scram_keys);
+
+    if let Some(remark) = result.sources.remark() {
+        report.note(line, format!("this account {remark}"));
+    }
+    if let Some(bytes) = result.large_hash_bytes {
+        let text = format!(
+            "warning: this hash needs {} MiB of memory, and logins fail while the server has less \
+             free; set a new password",
+            bytes >> 20
+        );
+        report.note(line, text);
     }
 }
 

@@ -143,6 +143,10 @@ fn details(report: &ImportReport, title: &str) -> Markup {
         (report.disabled, "Disabled"),
         (report.without_password, "Without a password"),
         (report.short_passwords, "With a short password"),
+        (
+            report.without_scram_keys,
+            "Refusing clients that choose SCRAM, unless login.announce_scram is set to false",
+        ),
     ];
     let created = report.created.iter().map(|one| {
         let targets = one

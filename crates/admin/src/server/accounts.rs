@@ -176,6 +176,9 @@ pub(super) async fn import_all(
         let address = new.address.clone();
         let canonical_address = api.administration.comparable(&address);
         let is_first = seen.insert(canonical_address.clone());
+        let warnings = api
+            .administration
+            .hash_warnings(new.password_hash.as_deref().unwrap_or_default());
         async move {
             let problem = if is_first {
                 let created = create(api, of, new, mode).await;
@@ -187,6 +190,8 @@ pub(super) async fn import_all(
                 address,
                 canonical_address,
                 problem,
+                lacks_scram_keys: warnings.lacks_scram_keys,
+                large_hash_bytes: warnings.large_memory_need,
                 sources: SourcesInfo::default(),
             }
         }

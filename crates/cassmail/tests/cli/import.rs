@@ -202,7 +202,8 @@ fn accounts_of_dovecot_and_unix_keep_their_passwords(target: CommandTarget) {
     assert_eq!(
         result.stderr,
         "-:4: left out: a user of the system\n2 accounts created, 1 line left out, 0 lines \
-         rejected\npasswords kept: 1 MD5-CRYPT, 1 SHA\n"
+         rejected\npasswords kept: 1 MD5-CRYPT, 1 SHA\n\
+         warning: 2 accounts refuse clients that choose SCRAM; set login.announce_scram = false\n"
     );
     let listed = server.run(&["account", "list", "--old-hashes"]);
     assert_eq!(
@@ -293,7 +294,8 @@ fn blocked_users_get_mail_but_no_logins(target: CommandTarget) {
         "-: ignored fields: userdb_mail\n-:1: left out: a user of the system\n\
          -:2: logins are off, since the user has expired\n\
          -:3: logins are off, as on the old server\n\
-         2 accounts created, 1 line left out, 0 lines rejected\npasswords kept: 2 ARGON2ID\n"
+         2 accounts created, 1 line left out, 0 lines rejected\npasswords kept: 2 ARGON2ID\n\
+         warning: 2 accounts refuse clients that choose SCRAM; set login.announce_scram = false\n"
     );
     let listed = server.run(&["account", "list", "--json"]);
     let listed: Vec<serde_json::Value> = serde_json::from_str(listed.done()).unwrap();

@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod copy_store;
 mod disk_space;
 mod erasure;
+mod free_memory;
 mod inbound;
 pub mod ldap;
 pub mod outbound;
@@ -212,6 +213,7 @@ fn password_options(settings: &Settings) -> Outcome<PasswordOptions> {
         parallelism: login.parallelism,
         workers: login.workers as usize,
         cpu_work: CpuWork::OffThread,
+        free_memory: free_memory::free_memory,
         queue: login.queue as usize,
         min_length: login.min_password_length.unwrap_or_default() as usize,
         scram,

@@ -640,7 +640,7 @@ impl Logins {
 fn unverified(found: Option<&FoundAccount>, error: PasswordError) -> LoginFailure {
     match (&error, found) {
         (PasswordError::Overloaded, _) => LoginFailure::Overloaded,
-        (PasswordError::Stored(_), Some(found)) => {
+        (PasswordError::Stored(_) | PasswordError::OutOfMemory(_), Some(found)) => {
             LoginFailure::fault(UnreadablePassword(found.profile.address.clone(), error))
         }
         _ => LoginFailure::fault(error),

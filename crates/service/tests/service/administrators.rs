@@ -37,6 +37,7 @@ impl AdminTest {
             parallelism: 1,
             workers: 1,
             cpu_work: cassmail_outbound::CpuWork::OffThread,
+            free_memory: || None,
             queue: 1,
             min_length: 8,
             scram: None,

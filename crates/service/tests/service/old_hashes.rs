@@ -179,3 +179,20 @@ async fn an_account_without_a_password_exists_and_refuses_logins() {
             .contains("250 2.0.0 OK: stored")
     );
 }
+
+#[tokio::test]
+async fn a_hash_that_needs_more_memory_than_is_free_gives_a_warning_and_a_temporary_error() {
+    let argon2 = "$argon2id$v=19$m=1048576,t=1,p=1$c2FsdHNhbHQ$aGFzaGhhc2hoYXNo".to_owned();
+    let yescrypt = format!("$y$jDT$salt${}", ".".repeat(43));
+
+    for (hash, needed) in [(argon2, 1 << 30), (yescrypt, 256 << 20)] {
+        let node =
+            TestNode::adjusted(|options| options.passwords.free_memory = || Some(200 << 20)).await;
+        let warnings = node.administration.hash_warnings(&hash);
+        assert_eq!(warnings.large_memory_need, Some(needed));
+
+        import(&node, ERIN, &hash).await;
+        let refused = log_in(&node, ERIN, "guess").await;
+        assert!(matches!(refused, Err(LoginFailure::Fault(_))), "{hash}");
+    }
+}

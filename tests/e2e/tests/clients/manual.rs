@@ -48,7 +48,11 @@ fn manual_run(page: &str) -> usize {
 fn run_typed(folder: &Path, command: &str, output: &str) {
     // A terminal shows both.
     let both = format!("exec 2>&1\n{command}");
-    let ended = run(shell(folder).args(["-c", &both]), b"", COMMAND_TIMEOUT);
+    let mut shell = shell(folder);
+    // The manual shows the output of a server that `setup` has configured.
+    shell.env("CASSMAIL_LOGIN__ANNOUNCE_SCRAM", "false");
+
+    let ended = run(shell.args(["-c", &both]), b"", COMMAND_TIMEOUT);
     let printed = ended.text();
     let printed = printed.replace(&folder.display().to_string(), "/var/lib/cassmail");
     let should_fail = output.lines().any(|line| line.starts_with("error: "));

@@ -45,6 +45,16 @@ pub(super) fn print_totals(report: &ImportReport, is_check: bool) {
         let schemes = schemes.collect::<Vec<_>>().join(", ");
         print::remark(format!("passwords kept: {schemes}"));
     }
+    if report.without_scram_keys > 0 {
+        let accounts = print::count(
+            report.without_scram_keys,
+            "account refuses",
+            "accounts refuse",
+        );
+        print::remark(format!(
+            "warning: {accounts} clients that choose SCRAM; set login.announce_scram = false"
+        ));
+    }
     if report.disabled > 0 {
         let accounts = print::count(report.disabled, "account is", "accounts are");
         print::remark(format!("{accounts} disabled, as before"));

@@ -6,6 +6,7 @@ mod account_changes;
 pub(super) mod account_status;
 mod acting_user;
 mod deputies;
+mod imported_hashes;
 mod ldap;
 mod ldap_import;
 mod password_length;
@@ -18,6 +19,7 @@ mod stored_passwords;
 pub use account_changes::AccountChange;
 pub use account_status::AccountStatus;
 pub use acting_user::ActingUser;
+pub use imported_hashes::HashWarnings;
 pub use ldap::LdapCheck;
 pub use ldap_import::{LdapBinding, LdapImportOptions, LdapImportOutcome, LdapImportPlan};
 pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
@@ -42,7 +44,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::older_nodes::NewerSetting;
 use super::{AdminResult, Administration, AdministrationError, MAX_CONCURRENT_READS};
 use crate::login::app_password;
-use crate::login::password::{BCRYPT_SHA256, marked_password, old_scheme};
+use crate::login::password::{marked_password, old_scheme};
 use crate::policy::quota::QuotaUsage;
 
 /// The new password of an account.
@@ -639,29 +641,6 @@ impl Administration {
         };
         self.check_password(&password)?;
         Ok(CheckedPassword::Clear(password))
-    }
-
-    /// The credentials for a hash of another server, or for what stands in its place.
-    async fn checked_hash(&self, hash: &str) -> AdminResult<Credentials> {
-        if hash == "*" {
-            return Ok(Credentials::without_password());
-        }
-        if let Some(entry) = ldap_entry_id(hash) {
-            self.check_all_nodes_know(NewerSetting::LdapPassword)
-                .await?;
-            return Ok(Credentials {
-                ldap_entry: (!entry.is_empty()).then(|| entry.to_owned()),
-                ..Credentials::of_hash(hash)
-            });
-        }
-        let imported = self.passwords.import(hash)?;
-        let setting = match old_scheme(&imported) {
-            None => return Ok(imported),
-            Some(BCRYPT_SHA256) => NewerSetting::BcryptSha256Hash,
-            Some(_) => NewerSetting::ForeignHash,
-        };
-        self.check_all_nodes_know(setting).await?;
-        Ok(imported)
     }
 
     async fn credentials(

@@ -47,6 +47,10 @@ pub(super) fn compute(
     output: &mut [u8],
     memory: &mut Memory,
 ) -> argon2::Result<()> {
+    let missing_blocks = params.block_count().saturating_sub(memory.len());
+    memory
+        .try_reserve_exact(missing_blocks)
+        .map_err(|_| argon2::Error::OutOfMemory)?;
     memory.resize(params.block_count(), Block::new());
     // An imported hash may have needed more memory than those that are created here.
     memory.shrink_to_fit();

@@ -47,7 +47,9 @@ pub struct PasswordOptions {
     pub workers: usize,
     /// Where hashes are computed.
     pub cpu_work: CpuWork,
-    /// How many may wait for a worker.
+    /// Returns the bytes of memory that the process can still get, if that is known.
+    pub free_memory: fn() -> Option<u64>,
+    /// How many hashes may wait for a worker.
     pub queue: usize,
     /// Minimum number of characters of a new password; 0 if none is configured.
     pub min_length: usize,
@@ -75,6 +77,9 @@ pub enum PasswordError {
     /// The parameters are out of the algorithm's range, or randomness failed.
     #[error("failed to hash a password: {0}")]
     Hash(String),
+    /// Computing a hash would need this number of bytes, and could end the process.
+    #[error("a password hash needs {} MiB of memory, which are not free", .0 >> 20)]
+    OutOfMemory(u64),
     /// A hash in the store that cannot be read.
     #[error("failed to read a stored password hash: {0}")]
     Stored(String),
@@ -89,6 +94,7 @@ pub struct Passwords {
     foreign: HashWorkers,
     /// The order in which logins get to `foreign`.
     domains: Turns<Domain>,
+    free_memory: fn() -> Option<u64>,
     min_length: usize,
     salts: Salts,
     /// None if no SCRAM keys are made.
@@ -117,6 +123,7 @@ impl Passwords {
             workers: HashWorkers::start(options.workers, options.queue, options.cpu_work)?,
             foreign: HashWorkers::start(1, options.queue, options.cpu_work)?,
             domains: Turns::new(1),
+            free_memory: options.free_memory,
             min_length: options.min_length,
             salts: Salts::new(options.scram.as_ref()),
             scram_iterations: options.scram.as_ref().map(|scram| scram.iterations),
@@ -230,6 +237,12 @@ impl Passwords {
         needs_keys || credentials.has_password() && !self.is_current(&credentials.password_hash)
     }
 
+    /// The bytes that a foreign hash needs, if that is more than half of the free memory.
+    pub(crate) fn large_memory_need(&self, stored: &str) -> Option<u64> {
+        let needed = memory_need(stored).filter(|_| !self.is_within_cost(stored))?;
+        (needed > (self.free_memory)()? / 2).then_some(needed)
+    }
+
     /// Whether a stored hash is argon2id with the configured cost.
     fn is_current(&self, stored: &str) -> bool {
         let cost = |params: &Params| (params.m_cost(), params.t_cost(), params.p_cost());
@@ -321,16 +334,37 @@ impl Passwords {
             Some(credentials) => credentials.password_hash.as_str().into(),
             None => Arc::clone(&self.decoy),
         };
-        let is_within_cost = self.is_within_cost(&stored);
-        let verify = move |memory: &mut Memory| verify::verify(&stored, password.expose(), memory);
-        let verified = if is_within_cost {
+
+        let verified = if self.is_within_cost(&stored) {
+            let verify =
+                move |memory: &mut Memory| verify::verify(&stored, password.expose(), memory);
             self.workers.run_queued(client, verify).await
         } else {
-            // Its memory is freed at once.
-            let verify = move |_: &mut Memory| verify(&mut Memory::new());
+            let free_memory = self.free_memory;
+            let verify = move |_: &mut Memory| {
+                check_memory(&stored, free_memory)?;
+                // The memory of a foreign hash is freed at once.
+                verify::verify(&stored, password.expose(), &mut Memory::new())
+            };
             self.foreign.run_queued(client, verify).await
         };
         Ok(verified?? && known)
+    }
+}
+
+/// The bytes of memory that a stored hash needs; `None` if it needs next to none.
+fn memory_need(stored: &str) -> Option<u64> {
+    Hash::stored(stored).ok()?.memory_bytes()
+}
+
+/// Fails if a hash needs more memory than is free. Linux would grant the allocation, and then end
+/// the process that uses it.
+fn check_memory(stored: &str, free_memory: fn() -> Option<u64>) -> Result<(), PasswordError> {
+    match memory_need(stored) {
+        Some(needed) if free_memory().is_some_and(|free| needed > free) => {
+            Err(PasswordError::OutOfMemory(needed))
+        }
+        _ => Ok(()),
     }
 }
 
@@ -408,6 +442,7 @@ pub(crate) mod tests {
 
     pub(crate) fn cheap() -> PasswordOptions {
         PasswordOptions {
+            free_memory: || None,
             memory_kib: 8,
             iterations: 1,
             parallelism: 1,

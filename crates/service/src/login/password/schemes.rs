@@ -233,6 +233,15 @@ impl<'a> Hash<'a> {
         }
     }
 
+    /// The memory that its computation needs; `None` if that is next to none.
+    pub(super) fn memory_bytes(&self) -> Option<u64> {
+        match self {
+            Self::Argon2 { params, .. } => Some(u64::from(params.m_cost()) * 1024),
+            Self::Yescrypt { params, .. } => Some(yescrypt_octets(params)),
+            _ => None,
+        }
+    }
+
     fn check_cost(&self, argon2: &Argon2Limits) -> Result<(), HashError> {
         let (is_affordable, limit) = match self {
             Self::Argon2 { params, .. } => (
