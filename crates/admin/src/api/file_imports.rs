@@ -92,6 +92,9 @@ pub struct ImportReport {
     pub is_windows_1252: bool,
     /// The number of created accounts that keep a password hash, by its scheme.
     pub schemes: BTreeMap<String, u64>,
+    /// The number of created accounts whose value was taken as a password in clear.
+    #[serde(default)]
+    pub clear_passwords: u64,
     /// The number of created accounts that are disabled.
     pub disabled: u64,
     /// The number of created accounts without a password.

@@ -1,6 +1,5 @@
 //! Turns a row of another server's user table into the account to create.
 
-use cassmail_service::usual_spelling;
 use cassmail_store::directory::AccountState;
 use cassmail_tables::{
     AccountRow, AccountTable, ExtraColumns, LoginBlock, NoEntry, PasswdFields, with_domain,
@@ -146,7 +145,7 @@ impl<'a> RowRules<'a> {
         row: &AccountRow,
     ) -> Result<ImportedAccount, NoEntry> {
         let address = with_domain(&row.name, self.options.domain.as_deref())?;
-        let value = usual_spelling(self.password_text(row)?);
+        let value = secret::normalized(self.password_text(row)?);
         let found = self.password(row, &value)?;
         let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
         if found == PasswordValue::Password(&value) {
@@ -216,8 +215,14 @@ impl<'a> RowRules<'a> {
                  new password",
             );
         }
-        (self.may_have_escapes && password.contains("\\\\")).then_some(
-            "warning: the password keeps both backslashes; mysql without --raw writes one as two",
+        if self.may_have_escapes && password.contains("\\\\") {
+            return Some(
+                "warning: the password keeps both backslashes; mysql without --raw writes one as two",
+            );
+        }
+        self.has_hashes.then_some(
+            "warning: taken for a password in clear, although other lines have hashes; if it is \
+             none, set a new password",
         )
     }
 }
@@ -361,6 +366,37 @@ mod tests {
             assert_eq!(account.password, ImportedPassword::Clear(DES.to_owned()));
             assert!(account.notes[0].contains("looks like a hash"));
         }
+    }
+
+    #[test]
+    fn line_ends_do_not_turn_a_hash_into_a_password() {
+        const DIGEST: &str = "W8r/fyL/UzygmbNAjq2HbA67qac=";
+        for end in ["\n", "\r\n", r"\n", r"\r\n", r"\\r\\n"] {
+            let known = sent(&format!("a,\"{{SHA}}{DIGEST}{end}\""));
+            assert_eq!(known[0]["password_hash"], format!("{{SHA}}{DIGEST}"));
+
+            let unknown = accounts(&format!("a,\"{DIGEST}{end}\"")).remove(0);
+            assert!(
+                format!("{unknown:?}").contains("without its scheme"),
+                "{end}"
+            );
+        }
+        assert_eq!(sent(r"a,red\new")[0]["password"], r"red\new");
+    }
+
+    #[test]
+    fn among_hashes_no_value_becomes_a_password_in_silence() {
+        let account = |value| accounts(&format!("a,{value}\nc,{HASH}")).remove(0).unwrap();
+        for value in ["null", "None"] {
+            assert_eq!(account(value).password, ImportedPassword::Missing);
+        }
+        for value in ["n/a", "three blue trams", "W8r/fyL/UzygmbNAjq2HbA67"] {
+            assert!(
+                account(value).notes[0].contains("taken for a password"),
+                "{value}"
+            );
+        }
+        assert!(account("{PLAIN}null").notes.is_empty());
     }
 
     #[test]

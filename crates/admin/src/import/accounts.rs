@@ -204,6 +204,7 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
         }
         ImportedPassword::Missing => report.without_password += 1,
         ImportedPassword::Clear(text) => {
+            report.clear_passwords += 1;
             report.short_passwords += u64::from(is_short_password(text));
         }
     }

@@ -3,6 +3,8 @@
 //! A hash must not be set as a password: everyone with a copy of the old table could log in with
 //! it, and the owner of the account could not.
 
+use std::borrow::Cow;
+
 use cassmail_service::{HashError, imported_scheme, marked_password, usual_spelling};
 
 /// The meaning of a value in the password column.
@@ -69,6 +71,39 @@ const ALGORITHMS: [&str; 15] = [
 /// The length of a hash of DES-CRYPT, the shortest of all.
 const DES_LENGTH: usize = 13;
 
+/// The length of the shortest digest in base64: MD5 in the legacy form of Apache James.
+const MIN_DIGEST_LENGTH: usize = 20;
+
+/// What programs write for no value, besides the words that are never passwords.
+const NULL_WORDS: [&str; 8] = [
+    "(null)",
+    "<nil>",
+    "<null>",
+    "nan",
+    "nil",
+    "none",
+    "null",
+    "undefined",
+];
+
+/// A value as it is judged: in its usual spelling, and without line ends if it is a hash.
+pub(super) fn normalized(value: &str) -> Cow<'_, str> {
+    let joined = without_line_ends(value);
+    if joined != value && imported_scheme(&joined).is_ok() {
+        return usual_spelling(&joined).into_owned().into();
+    }
+    usual_spelling(value)
+}
+
+/// Removes the line ends that encoders of base64 add, also where an export has escaped them once
+/// or twice.
+pub(super) fn without_line_ends(value: &str) -> String {
+    const LINE_ENDS: [&str; 6] = ["\r", "\n", r"\\r", r"\\n", r"\r", r"\n"];
+    LINE_ENDS
+        .iter()
+        .fold(value.to_owned(), |text, end| text.replace(end, ""))
+}
+
 /// Reads a value from the table of another server.
 pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     match value {
@@ -91,10 +126,14 @@ pub(super) fn of_table(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     })
 }
 
-/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT is no password.
+/// Reads a value from a table that has hashes. There, what looks like DES-CRYPT or like a null
+/// is no password.
 pub(super) fn among_hashes(value: &str) -> Result<PasswordValue<'_>, UnusableHash> {
     let found = of_table(value)?;
     match found {
+        PasswordValue::Password(_) if NULL_WORDS.contains(&&*value.to_lowercase()) => {
+            Ok(PasswordValue::Missing)
+        }
         PasswordValue::Password(_) if is_des(value) => Err(unsupported("DES-CRYPT")),
         PasswordValue::Password(_) if is_des(value.trim_start_matches(LOCK_SIGNS)) => {
             Ok(PasswordValue::Locked(None))
@@ -119,7 +158,7 @@ pub(super) fn of_passwd_file(value: &str) -> Result<PasswordValue<'_>, UnusableH
 pub(super) fn are_hashes(values: impl Iterator<Item = String>) -> bool {
     let (mut first, mut are_different, mut are_des) = (None, false, true);
     for value in values {
-        match of_table(&usual_spelling(&value)) {
+        match of_table(&normalized(&value)) {
             Ok(PasswordValue::Password(_)) => {
                 are_des &= is_des(value.trim_start_matches(LOCK_SIGNS));
                 are_different |= *first.get_or_insert_with(|| value.clone()) != value;
@@ -134,15 +173,21 @@ pub(super) fn are_hashes(values: impl Iterator<Item = String>) -> bool {
 
 /// Whether a password may also be a hash: of DES-CRYPT, or a digest with its salt in base64.
 pub(super) fn may_be_hash(password: &str) -> bool {
+    may_be_digest(password) || is_des(password.trim_start_matches(LOCK_SIGNS))
+}
+
+/// Whether a value looks like random bytes in base64. A short one has to have its padding.
+fn may_be_digest(value: &str) -> bool {
     /// The length of a salted SHA-1 digest in base64.
-    const MIN_DIGEST_LENGTH: usize = 32;
-    let digest = password.trim_end_matches('=');
+    const MIN_UNPADDED_LENGTH: usize = 32;
+    let is_padded = value.len() >= MIN_DIGEST_LENGTH && value.len().is_multiple_of(4);
+
+    let digest = value.trim_end_matches('=');
     let is_base64 = digest
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '/'));
     let is_mixed = digest.contains(char::is_uppercase) && digest.contains(char::is_numeric);
-    let is_digest = password.len() >= MIN_DIGEST_LENGTH && is_base64 && is_mixed;
-    is_digest || is_des(password.trim_start_matches(LOCK_SIGNS))
+    (is_padded || value.len() >= MIN_UNPADDED_LENGTH) && is_base64 && is_mixed
 }
 
 /// Whether a value begins as that of a locked account does.
@@ -172,6 +217,12 @@ fn hash_scheme(value: &str) -> Result<Option<&'static str>, UnusableHash> {
         Ok(scheme) => return Ok(Some(scheme)),
         Err(HashError::NotAHash) => {}
         Err(reason) => return Err(UnusableHash::Hash(reason)),
+    }
+    let joined = without_line_ends(value);
+    if joined != value
+        && (may_be_digest(&joined) || imported_scheme(&joined) != Err(HashError::NotAHash))
+    {
+        return Err(UnusableHash::Hash(HashError::NoScheme));
     }
     if let Some(scheme) = unmarked_scheme(value) {
         return Err(unsupported(scheme));

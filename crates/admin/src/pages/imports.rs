@@ -140,6 +140,10 @@ fn details(report: &ImportReport, title: &str) -> Markup {
         .concat()
         .join(", ");
     let numbers = [
+        (
+            report.clear_passwords,
+            "With a value that is taken as the password in clear",
+        ),
         (report.disabled, "Disabled"),
         (report.without_password, "Without a password"),
         (report.short_passwords, "With a short password"),

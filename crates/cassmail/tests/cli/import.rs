@@ -37,7 +37,7 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
         b"# a comment\n",
         b"\n",
         b"no comma\n",
-        b"bob@here.example,taken\n",
+        b"bob@here.example,in use\n",
         b"CAROL@here.example,twice\n",
         b"x@far.example,far\n",
         b" dave@here.example ,red,green and blue\n",
@@ -59,6 +59,7 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
     );
     let said: Vec<_> = result.stderr.lines().collect();
     for (number, reason) in [
+        (1, "warning: taken for a password in clear"),
         (4, "expected a line of the form: address,password"),
         (5, "an account or alias bob@here.example exists already"),
         (6, "duplicate address in this import"),
@@ -78,9 +79,9 @@ fn every_import_line_succeeds_or_is_reported(target: CommandTarget) {
         "{result:?}"
     );
     assert!(said.contains(&"passwords kept: 1 ARGON2ID"), "{result:?}");
-    assert_eq!(said.len(), 12, "{result:?}");
+    assert_eq!(said.len(), 17, "{result:?}");
     assert!(
-        !result.stderr.contains("taken"),
+        !result.stderr.contains("in use"),
         "passwords are not repeated"
     );
     assert_eq!(
@@ -101,7 +102,10 @@ fn an_import_without_errors_prints_the_number_of_accounts(target: CommandTarget)
     let words = ["account", "import", file.to_str().unwrap()];
     let result = server.run(&words);
     assert_eq!(result.done(), "");
-    assert_eq!(result.stderr, "2 accounts created, 0 lines rejected\n");
+    assert_eq!(
+        result.stderr,
+        "2 accounts created, 0 lines rejected\n2 values taken as passwords in clear\n"
+    );
     let again = server.run(&words);
     again.error(1);
     assert!(
@@ -226,7 +230,8 @@ fn a_check_creates_no_accounts(target: CommandTarget) {
     assert_eq!(result.done(), "");
     assert_eq!(
         result.stderr,
-        "1 account can be created, 0 lines rejected; nothing was changed\n"
+        "1 account can be created, 0 lines rejected; nothing was changed\n\
+         1 value taken as a password in clear\n"
     );
     assert_eq!(
         server.run(&["account", "list"]).done(),

@@ -45,6 +45,14 @@ pub(super) fn print_totals(report: &ImportReport, is_check: bool) {
         let schemes = schemes.collect::<Vec<_>>().join(", ");
         print::remark(format!("passwords kept: {schemes}"));
     }
+    if report.clear_passwords > 0 {
+        let values = print::count(
+            report.clear_passwords,
+            "value taken as a password",
+            "values taken as passwords",
+        );
+        print::remark(format!("{values} in clear"));
+    }
     if report.without_scram_keys > 0 {
         let accounts = print::count(
             report.without_scram_keys,

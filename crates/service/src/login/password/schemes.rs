@@ -101,8 +101,11 @@ pub enum HashError {
     #[error("unsupported password hash {0}")]
     Unsupported(String),
     /// A digest that can be the hash of several schemes.
-    #[error("hash without its scheme; expected, for example, {{{0}}} before it")]
-    NoScheme(&'static str),
+    #[error(
+        "hash without its scheme; write the {{SCHEME}} of the old server before it, or for Apache \
+         James, export the column algorithm and the headings, too"
+    )]
+    NoScheme,
     /// A part is missing or cannot be decoded.
     #[error("malformed {0} hash")]
     Malformed(&'static str),
@@ -321,10 +324,7 @@ impl<'a> Hash<'a> {
                 salt: DigestSalt::None,
                 digest,
             }),
-            16 => Err(HashError::NoScheme("LDAP-MD5")),
-            20 => Err(HashError::NoScheme("SHA")),
-            32 => Err(HashError::NoScheme("SHA256")),
-            64 => Err(HashError::NoScheme("SHA512")),
+            16 | 20 | 32 | 64 => Err(HashError::NoScheme),
             _ => Err(HashError::NotAHash),
         }
     }
@@ -701,14 +701,14 @@ mod tests {
     fn digests_need_a_scheme_unless_it_is_certain() {
         for (octets, expected) in [
             (16, None),
-            (20, Some(HashError::NoScheme("SHA"))),
-            (32, Some(HashError::NoScheme("SHA256"))),
+            (20, Some(HashError::NoScheme)),
+            (32, Some(HashError::NoScheme)),
             (35, None),
-            (64, Some(HashError::NoScheme("SHA512"))),
+            (64, Some(HashError::NoScheme)),
         ] {
             assert_eq!(error(&"0f".repeat(octets)), expected, "{octets}");
         }
         let sha = "W8r/fyL/UzygmbNAjq2HbA67qac=";
-        assert_eq!(error(sha), Some(HashError::NoScheme("SHA")));
+        assert_eq!(error(sha), Some(HashError::NoScheme));
     }
 }
