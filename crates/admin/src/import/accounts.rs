@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashSet};
 
 use cassmail_mail::Address;
-use cassmail_service::administration::accounts::is_short_password;
+use cassmail_service::administration::accounts::{is_short_password, long_password_warning};
 use cassmail_store::directory::DomainAccess;
 use cassmail_tables::{AccountTable, Line, NoEntry, Text};
 use serde_json::json;
@@ -206,6 +206,9 @@ fn record(report: &mut ImportReport, account: &ImportedAccount) {
         ImportedPassword::Clear(text) => {
             report.clear_passwords += 1;
             report.short_passwords += u64::from(is_short_password(text));
+            if let Some(warning) = long_password_warning(text) {
+                report.note(account.line, warning);
+            }
         }
     }
 }

@@ -8,7 +8,9 @@ use cassmail_admin::api::administrators::SHOW_SELF;
 use cassmail_mail::Secret;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
-use cassmail_service::administration::accounts::{ADVISED_PASSWORD_LENGTH, is_short_password};
+use cassmail_service::administration::accounts::{
+    ADVISED_PASSWORD_LENGTH, is_short_password, long_password_warning,
+};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 use super::api::call;
@@ -60,8 +62,11 @@ impl PasswordSource {
     }
 }
 
-/// Warns if the new password of an account is short, and was accepted since no minimum is set.
-pub(super) async fn warn_if_short(client: &Client, password: &Secret) {
+/// Warns if the new password of an account is too long for some clients, or short.
+pub(super) async fn warn_of_length(client: &Client, password: &Secret) {
+    if let Some(warning) = long_password_warning(password.expose()) {
+        print::remark(warning);
+    }
     warn_of_short(client, is_short_password(password.expose()).into()).await;
 }
 

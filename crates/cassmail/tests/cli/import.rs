@@ -416,3 +416,25 @@ fn an_import_reports_which_lines_were_sent_if_the_server_ends() {
         "{result:?}"
     );
 }
+
+#[test]
+fn a_password_that_is_too_long_for_pop3_gets_a_warning() {
+    let server = ALONE.furnished();
+    let file = server.path("accounts.csv");
+    let longest = "z".repeat(248);
+    fs::write(
+        &file,
+        format!("carol@here.example,{longest}\ndave@here.example,{longest}z\n"),
+    )
+    .unwrap();
+
+    let remarks = server
+        .run(&["account", "import", file.to_str().unwrap()])
+        .stderr;
+
+    assert!(
+        remarks.contains(":2: warning: the password has more"),
+        "{remarks}"
+    );
+    assert!(!remarks.contains(":1:"), "{remarks}");
+}

@@ -27,7 +27,7 @@ use crate::commands::confirm::{can_ask, confirm_removal};
 use crate::commands::import::secret::{PasswordValue, typed};
 use crate::commands::inbound;
 use crate::commands::output::{only_if, prefixed, print_json, print_list};
-use crate::commands::password::{PasswordSource, warn_if_short};
+use crate::commands::password::{PasswordSource, warn_of_length};
 use crate::commands::trash::{self, trash_clause};
 use crate::commands::{account_export, import, ldap, quota, retention};
 
@@ -175,7 +175,7 @@ async fn add_account(client: &Client, address: String, source: PasswordSource) -
     });
     create(client, &account).await?;
 
-    warn_if_short(client, &password).await;
+    warn_of_length(client, &password).await;
     Ok(())
 }
 
@@ -233,7 +233,7 @@ async fn set_password(
     }
 
     print_changed_password(client, address).await;
-    warn_if_short(client, &secret).await;
+    warn_of_length(client, &secret).await;
     Ok(())
 }
 

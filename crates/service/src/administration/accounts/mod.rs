@@ -22,7 +22,7 @@ pub use acting_user::ActingUser;
 pub use imported_hashes::HashWarnings;
 pub use ldap::LdapCheck;
 pub use ldap_import::{LdapBinding, LdapImportOptions, LdapImportOutcome, LdapImportPlan};
-pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password};
+pub use password_length::{ADVISED_PASSWORD_LENGTH, is_short_password, long_password_warning};
 pub use quota::{QuotaChange, QuotaReport};
 pub use relays::RelaySummary;
 pub use senders::SendersChange;

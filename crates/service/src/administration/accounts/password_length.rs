@@ -17,6 +17,15 @@ pub fn is_short_password(password: &str) -> bool {
     password.chars().count() < ADVISED_PASSWORD_LENGTH
 }
 
+/// A warning for a password that does not fit into the 255 bytes of a POP3 command (RFC 2449 4).
+pub fn long_password_warning(password: &str) -> Option<&'static str> {
+    const MAX_PASS_BYTES: usize = 255 - "PASS \r\n".len();
+    (password.len() > MAX_PASS_BYTES).then_some(
+        "warning: the password has more than 248 bytes, too many for the command PASS of POP3; \
+         choose a shorter one",
+    )
+}
+
 impl Administration {
     /// The configured minimum number of characters of a new password, if there is one.
     pub fn min_password_length(&self) -> Option<usize> {
