@@ -3,6 +3,7 @@
 use crate::headings::{self, ACTIVE, ADDRESS, Headings, NAME, PASSWORD, QUOTA};
 use crate::line::{Line, NoEntry};
 use crate::passwd::{self, PasswdFields};
+use crate::status::{EntryStatus, StatusColumns};
 use crate::table::{Row, Table};
 use crate::text::Text;
 
@@ -32,6 +33,7 @@ struct Columns {
     password: Option<usize>,
     quota: Option<usize>,
     active: Option<usize>,
+    status: StatusColumns,
 }
 
 /// Why the columns cannot be identified.
@@ -68,6 +70,8 @@ pub struct AccountRow {
     pub quota: String,
     /// The value in the column `active`; an error if it is not understood.
     pub is_active: Result<bool, NoEntry>,
+    /// What columns such as `disabled` or `status` say.
+    pub status: EntryStatus,
     /// The other fields, in a passwd file.
     pub passwd: Option<PasswdFields>,
     /// Whether the row may be one of headings in unknown words, or a total.
@@ -81,6 +85,12 @@ pub enum ExtraColumns {
     InPassword(String),
     /// They are columns whose meaning is not known.
     Unknown,
+}
+
+impl Columns {
+    fn besides_address(&self) -> Vec<Option<usize>> {
+        self.status.with(&[self.password, self.quota, self.active])
+    }
 }
 
 impl<'a> AccountTable<'a> {
@@ -103,9 +113,10 @@ impl<'a> AccountTable<'a> {
             password: headings.columns(PASSWORD).next(),
             quota: headings.columns(QUOTA).next(),
             active: headings.columns(ACTIVE).next(),
+            status: StatusColumns::of(&headings),
         };
         // Without a known heading, the address has to be the first column and the only unknown one.
-        let known = [columns.password, columns.quota, columns.active];
+        let known = columns.besides_address();
         if addresses.is_empty() && headings.others(&table, &known) != [headings.name(0)] {
             return Err(ColumnError::UnknownHeadings(headings.line()));
         }
@@ -156,13 +167,9 @@ impl<'a> AccountTable<'a> {
 
     /// The headings of the columns that have no meaning here.
     pub fn ignored_columns(&self) -> Vec<String> {
-        let Columns {
-            address,
-            password,
-            quota,
-            active,
-        } = self.columns;
-        let used = [Some(address), password, quota, active];
+        let mut used = self.columns.besides_address();
+        used.push(Some(self.columns.address));
+
         let others = |headings: &Headings<'_>| headings.others(&self.table, &used);
         self.headings.as_ref().map(others).unwrap_or_default()
     }
@@ -224,6 +231,7 @@ impl<'a> AccountTable<'a> {
             password: password.to_owned(),
             quota: cell(columns.quota).to_owned(),
             is_active: headings::is_active(cell(columns.active)),
+            status: columns.status.read(&row),
             passwd: self.table.is_passwd().then(|| PasswdFields::of(&row)),
             may_be_headings: has_heading || is_name && stands_out,
             extra_columns,

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use crate::alias_file::{self, FileEntry};
 use crate::headings::{self, ACTIVE, ADDRESS, ALIAS, Headings, NAME, TARGETS, Words};
 use crate::line::{Line, NoEntry, with_domain};
+use crate::status::{EntryStatus, StatusColumns, UNKNOWN_STATUS};
 use crate::table::{Row, Table};
 use crate::text::Text;
 
@@ -28,6 +29,8 @@ pub struct Alias {
     pub targets: Vec<String>,
     /// Whether a target for the vacation replies of PostfixAdmin was removed.
     pub had_vacation: bool,
+    /// Why it may work differently here than on the old server.
+    pub warning: Option<&'static str>,
 }
 
 /// The columns that an import uses.
@@ -35,6 +38,7 @@ struct Columns {
     address: usize,
     targets: usize,
     active: Option<usize>,
+    status: StatusColumns,
     /// Whether the values are domains, as in the table `alias_domain` of PostfixAdmin.
     has_domains: bool,
 }
@@ -86,6 +90,7 @@ impl Columns {
             address: headings.columns(address).next()?,
             targets: headings.columns(TARGETS).next()?,
             active: headings.columns(ACTIVE).next(),
+            status: StatusColumns::of(headings),
             has_domains: headings.columns(&["aliasdomain"]).next().is_some(),
         })
     }
@@ -103,14 +108,18 @@ fn of_table(
         headings::check_quotes(row)?;
         headings.check_width(row)?;
         let active = columns.active.map_or("", |column| row.cell(column));
-        if !headings::is_active(active)? {
+        let status = columns.status.read(row);
+        if !headings::is_active(active)? || status == EntryStatus::Disabled {
             return Err(NoEntry::left_out("not active"));
         }
         let (name, targets) = (row.cell(columns.address), row.cell(columns.targets));
-        if columns.has_domains {
-            return alias(&format!("@{name}"), &format!("@{targets}"), domain);
-        }
-        alias(name, targets, domain)
+        let alias = if columns.has_domains {
+            alias(&format!("@{name}"), &format!("@{targets}"), domain)?
+        } else {
+            alias(name, targets, domain)?
+        };
+        let warning = (status != EntryStatus::InService).then_some(UNKNOWN_STATUS);
+        Ok(Alias { warning, ..alias })
     };
     let rows = table.rows().filter(headings::may_be_data);
     let lines = rows.filter(|row| !headings.is_at(row)).map(|row| Line {
@@ -120,7 +129,7 @@ fn of_table(
     let used = [Some(columns.address), Some(columns.targets), columns.active];
     AliasTable {
         lines: joined(lines).into_iter().map(needed).collect(),
-        ignored_columns: headings.others(table, &used),
+        ignored_columns: headings.others(table, &columns.status.with(&used)),
     }
 }
 
@@ -134,6 +143,7 @@ fn joined(lines: impl Iterator<Item = Line<Alias>>) -> Vec<Line<Alias>> {
             if let Some(Ok(first)) = joined.get_mut(place).map(|first| &mut first.entry) {
                 first.targets.append(&mut alias.targets);
                 first.had_vacation |= alias.had_vacation;
+                first.warning = first.warning.or(alias.warning);
                 let reason = "its targets are added to the first line of this alias";
                 line.entry = Err(NoEntry::left_out(reason));
             }
@@ -255,6 +265,7 @@ fn alias(name: &str, targets: &str, domain: Option<&str>) -> Result<Alias, NoEnt
         address: with_domain(catch_all.unwrap_or(name), domain)?,
         targets: targets.collect::<Result<_, _>>()?,
         had_vacation: !vacation.is_empty(),
+        warning: None,
     })
 }
 

@@ -228,16 +228,23 @@ pub(crate) fn is_one_of(value: &str, words: Words) -> bool {
     words.contains(&word.as_str())
 }
 
-/// Reads a value of the column `active`.
-pub(crate) fn is_active(value: &str) -> Result<bool, NoEntry> {
+/// Reads yes or no.
+pub(crate) fn flag(value: &str) -> Option<bool> {
     // Programs that count in floating point write 1.0.
     match value.to_lowercase().trim_end_matches(".0") {
-        "" | "1" | "t" | "true" | "y" | "yes" | "j" | "ja" | "wahr" | "active" | "aktiv"
-        | "enabled" => Ok(true),
-        "0" | "f" | "false" | "n" | "no" | "nein" | "falsch" | "inactive" | "inaktiv"
-        | "disabled" => Ok(false),
+        "1" | "t" | "true" | "y" | "yes" | "j" | "ja" | "wahr" => Some(true),
+        "0" | "f" | "false" | "n" | "no" | "nein" | "falsch" => Some(false),
+        _ => None,
+    }
+}
+
+/// Reads a value of the column `active`.
+pub(crate) fn is_active(value: &str) -> Result<bool, NoEntry> {
+    match value.to_lowercase().as_str() {
+        "" | "active" | "aktiv" | "enabled" => Ok(true),
+        "inactive" | "inaktiv" | "disabled" => Ok(false),
         // The value may be a part of a password that has shifted the columns.
-        _ => Err(NoEntry::rejected("expected 1 or 0 in the column active")),
+        _ => flag(value).ok_or_else(|| NoEntry::rejected("expected 1 or 0 in the column active")),
     }
 }
 

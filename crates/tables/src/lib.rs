@@ -25,6 +25,7 @@ mod aliases;
 mod headings;
 mod line;
 mod passwd;
+mod status;
 mod table;
 mod text;
 
@@ -32,5 +33,6 @@ pub use accounts::{AccountRow, AccountTable, ColumnError, ExtraColumns};
 pub use aliases::{Alias, AliasTable};
 pub use line::{Line, NoEntry, with_domain};
 pub use passwd::{LoginBlock, PasswdFields};
+pub use status::{EntryStatus, UNKNOWN_STATUS};
 pub use table::{Row, Table};
 pub use text::{Text, TextError};

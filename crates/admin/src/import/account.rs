@@ -2,7 +2,8 @@
 
 use cassmail_store::directory::AccountState;
 use cassmail_tables::{
-    AccountRow, AccountTable, ExtraColumns, LoginBlock, NoEntry, PasswdFields, with_domain,
+    AccountRow, AccountTable, EntryStatus, ExtraColumns, LoginBlock, NoEntry, PasswdFields,
+    UNKNOWN_STATUS, with_domain,
 };
 
 use super::secret::{self, PasswordValue};
@@ -16,6 +17,8 @@ const MIN_PLAIN_QUOTA: u64 = 1_000_000;
 
 /// The remark about a line whose password contains the separator.
 pub const COMMA_NOTE: &str = "the password is all text after the first comma";
+
+const LOGINS_OFF_NOTE: &str = "logins are off, as on the old server";
 
 /// The options of an import.
 #[derive(Debug, Default)]
@@ -93,12 +96,24 @@ impl ImportedAccount {
         }
     }
 
+    fn apply_status(&mut self, status: EntryStatus) {
+        match status {
+            EntryStatus::Disabled => self.is_disabled = true,
+            EntryStatus::Locked => {
+                self.logins_disabled = true;
+                self.notes.push(LOGINS_OFF_NOTE);
+            }
+            EntryStatus::Unknown if !self.is_disabled => self.notes.push(UNKNOWN_STATUS),
+            EntryStatus::Unknown | EntryStatus::InService => {}
+        }
+    }
+
     /// Takes over the quota and the restrictions of a passwd file.
     fn apply(&mut self, fields: &PasswdFields, today: u64) {
         self.quota_bytes = fields.quota_bytes.filter(|limit| *limit > 0);
         self.quota_messages = fields.quota_messages.filter(|limit| *limit > 0);
         let block = match (fields.login_block, fields.expiry_day) {
-            (Some(LoginBlock::All), _) => "logins are off, as on the old server",
+            (Some(LoginBlock::All), _) => LOGINS_OFF_NOTE,
             (Some(LoginBlock::OtherNetworks), _) => {
                 "logins are off, since cassmail cannot limit them to networks (allow_nets)"
             }
@@ -170,6 +185,7 @@ impl<'a> RowRules<'a> {
             notes,
             may_be_headings: row.may_be_headings,
         };
+        account.apply_status(row.status);
         if let Some(fields) = &row.passwd {
             account.apply(fields, self.today);
         }
@@ -348,6 +364,30 @@ mod tests {
             let account = accounts(&format!("a:{HASH}:{fields}")).remove(0).unwrap();
             assert_eq!(account.logins_disabled, is_blocked, "{fields}");
             assert_eq!(account.notes.len(), 1, "{fields}");
+        }
+    }
+
+    #[test]
+    fn columns_for_the_status_disable_or_lock_an_account() {
+        let account = |heading, value| {
+            let table = format!("email,password,{heading}\na@b.example,{HASH},{value}");
+            accounts(&table).remove(0).unwrap()
+        };
+        for (heading, value) in [
+            ("disabled", "1"),
+            ("Disabled", "disabled"),
+            ("status", "Suspended"),
+        ] {
+            assert!(account(heading, value).is_disabled, "{heading} {value}");
+        }
+        for (heading, value) in [("locked", "true"), ("status", "locked")] {
+            assert!(account(heading, value).logins_disabled, "{heading} {value}");
+        }
+        for (heading, value) in [("disabled", "0"), ("disabled", ""), ("status", "active")] {
+            assert_eq!(account(heading, value), account("remark", ""));
+        }
+        for value in ["0", "1", "nurse"] {
+            assert_eq!(account("status", value).notes, [UNKNOWN_STATUS]);
         }
     }
 

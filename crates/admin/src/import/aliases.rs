@@ -54,6 +54,9 @@ fn read_lines(table: AliasTable, report: &mut ImportReport) -> Vec<AliasLine> {
         if alias.had_vacation {
             report.note(number, "ignored: the target for vacation replies");
         }
+        if let Some(warning) = alias.warning {
+            report.note(number, warning);
+        }
         let entry = AliasEntry {
             address: alias.address,
             targets: alias.targets,

@@ -135,3 +135,9 @@ fn lines_that_are_impossible_here_are_rejected_with_a_reason() {
         assert_lines(&lines(line, None), &[&format!("1 rejected: {reason}...")]);
     }
 }
+
+#[test]
+fn a_disabled_alias_is_left_out() {
+    let found = lines("alias,goto,disabled\na@x,b@x,1\nc@x,d@x,0\n", None);
+    assert_lines(&found, &["2 left out: not active", "3 c@x d@x"]);
+}
