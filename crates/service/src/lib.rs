@@ -76,7 +76,7 @@ pub use login::ldap::{
 pub use login::oauth::{JwksError, OAuthOptions, OAuthTokens};
 pub use login::password::{
     HashError, PasswordError, PasswordOptions, Passwords, ScramOptions, imported_scheme,
-    marked_password, usual_spelling,
+    james_hash, marked_password, usual_spelling,
 };
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;

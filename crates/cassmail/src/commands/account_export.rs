@@ -34,7 +34,7 @@ pub(super) async fn export(client: &Client, file: &Path, domain: Option<String>)
                 if !is_known_to_dovecot(account.password_hash.as_deref().unwrap_or_default()) {
                     print::remark(format!(
                         "{address}: Dovecot cannot read the password hash, which is from \
-                         hMailServer or Mailu; cassmail can"
+                         hMailServer, Mailu or Apache James; cassmail can"
                     ));
                 }
             } else {
@@ -73,10 +73,10 @@ fn passwd_line(account: &StoredPasswordInfo) -> Option<String> {
     Some(format!("{address}:{lock}{hash}::::::{extra_fields}\n"))
 }
 
-/// Whether Dovecot has a scheme for this hash. Those of Mailu, and the salted ones of hMailServer,
-/// have none.
+/// Whether Dovecot has a scheme for this hash. Those of Mailu and James, and the salted ones of
+/// hMailServer, have none.
 fn is_known_to_dovecot(hash: &str) -> bool {
-    hash.is_empty() || hash.starts_with('{')
+    hash.is_empty() || hash.starts_with('{') && !hash.starts_with("{JAMES}")
 }
 
 /// Writes a new file that only its owner can read. An existing one is not replaced.

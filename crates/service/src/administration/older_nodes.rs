@@ -18,6 +18,7 @@ pub(super) enum NewerSetting {
     AwaitedImport,
     ForeignHash,
     BcryptSha256Hash,
+    JamesHash,
     LoginsOff,
     AccountForward,
     RestrictedAlias,
@@ -43,6 +44,7 @@ impl NewerSetting {
             Self::AwaitedImport => "an account that awaits its import",
             Self::ForeignHash => "a password hash of another server",
             Self::BcryptSha256Hash => "a password hash of Mailu",
+            Self::JamesHash => "a password hash of Apache James",
             Self::LoginsOff => "an account whose logins are off",
             Self::AccountForward => "an account that forwards",
             Self::RestrictedAlias => "an alias that is only for users who have logged in",
@@ -79,6 +81,7 @@ impl NewerSetting {
             Self::SelfService | Self::MtaSts => Some(Feature::PublicPort),
             Self::Trash => Some(Feature::Trash),
             Self::DomainTrash => Some(Feature::DOMAIN_TRASH),
+            Self::JamesHash => Some(Feature::JAMES_HASHES),
             Self::LdapPassword => Some(Feature::LdapPasswords),
         }
     }

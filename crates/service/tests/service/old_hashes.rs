@@ -77,7 +77,7 @@ async fn the_first_login_replaces_a_hash_of_every_scheme() {
             assert!(is_upgraded(&node, &person).await, "{hash}");
         }
     }
-    assert_eq!(seen.len(), 18, "{seen:?}");
+    assert_eq!(seen.len(), 19, "{seen:?}");
 }
 
 fn scripted(script: &Script) -> Arc<FaultyStore> {

@@ -45,6 +45,7 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
     };
     let deputy = Deputy::new(carol.clone(), None);
     let hash = NewPassword::Hash(FOREIGN_HASH.to_owned());
+    let of_james = cassmail_service::james_hash("SHA-1/legacy", "bob", "W6ph5Mm5Pz8GgiULbPgzG37m");
     let old_server = "pop3s://old.example".parse().unwrap();
     let staff = AliasChange {
         targets: vec![bob.clone()],
@@ -78,6 +79,7 @@ async fn newer_settings(node: &TestNode) -> Vec<Result<(), AdministrationError>>
         admin.add_deputy(&bob, deputy).await,
         admin.create_account(awaiting).await,
         admin.set_password(&bob, hash).await,
+        admin.set_password(&bob, NewPassword::Hash(of_james)).await,
         admin
             .add_account(
                 &address("eve@here.example"),

@@ -32,6 +32,9 @@ impl Feature {
     /// Days of the trash for single domains, which came with the same schema.
     pub const DOMAIN_TRASH: Self = Self::LargeClusters;
 
+    /// The password hashes of Apache James, which came with schema 22.
+    pub const JAMES_HASHES: Self = Self::LargeClusters;
+
     /// The schema version that introduced the feature.
     pub fn schema(self) -> usize {
         self as usize

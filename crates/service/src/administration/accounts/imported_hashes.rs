@@ -4,7 +4,7 @@ use cassmail_store::directory::{Credentials, ldap_entry_id};
 
 use crate::administration::older_nodes::NewerSetting;
 use crate::administration::{AdminResult, Administration};
-use crate::login::password::{BCRYPT_SHA256, old_scheme};
+use crate::login::password::{BCRYPT_SHA256, JAMES, old_scheme};
 
 /// Why logins with an accepted hash may fail on this node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -44,6 +44,7 @@ impl Administration {
         let setting = match old_scheme(&imported) {
             None => return Ok(imported),
             Some(BCRYPT_SHA256) => NewerSetting::BcryptSha256Hash,
+            Some(JAMES) => NewerSetting::JamesHash,
             Some(_) => NewerSetting::ForeignHash,
         };
         self.check_all_nodes_know(setting).await?;

@@ -10,6 +10,7 @@
 
 mod argon2id;
 mod crypt64;
+mod james;
 mod md5_crypt;
 mod schemes;
 mod verify;
@@ -28,6 +29,8 @@ use crate::login::hash_pool::Memory;
 use crate::login::salt::{SaltSecret, Salts, ScramParameters};
 use crate::login::turns::Turns;
 use argon2id::{decoy, hash};
+pub(crate) use james::JAMES;
+pub use james::james_hash;
 pub(crate) use schemes::BCRYPT_SHA256;
 use schemes::{DigestSalt, Hash};
 pub use schemes::{HashError, usual_spelling};

@@ -14,6 +14,7 @@ use base64::engine::{DecodePaddingMode, Engine as _};
 use cassmail_wire::sasl::scram::ScramKeys;
 
 use super::crypt64;
+use super::james::{JAMES, JamesHash};
 
 /// A hash that can be compared with a password.
 pub(super) enum Hash<'a> {
@@ -57,6 +58,7 @@ pub(super) enum Hash<'a> {
         digest: Vec<u8>,
     },
     Scram(ScramKeys),
+    James(JamesHash),
 }
 
 /// What bcrypt gets instead of the password. `$bcrypt-sha256$` of Passlib, the default of Mailu,
@@ -102,10 +104,15 @@ pub enum HashError {
     Unsupported(String),
     /// A digest that can be the hash of several schemes.
     #[error(
-        "hash without its scheme; write the {{SCHEME}} of the old server before it, or for Apache \
-         James, export the column algorithm and the headings, too"
+        "hash without its scheme; write its {{SCHEME}} before it, or for Apache James, export the \
+         algorithm and headings, too"
     )]
     NoScheme,
+    /// The column `algorithm` of Apache James is empty, or names one that is not implemented.
+    #[error(
+        "unknown algorithm of Apache James; expected PBKDF2, PBKDF2-SHA512, MD5, SHA-1 or SHA-2"
+    )]
+    UnknownJamesAlgorithm,
     /// A part is missing or cannot be decoded.
     #[error("malformed {0} hash")]
     Malformed(&'static str),
@@ -233,6 +240,7 @@ impl<'a> Hash<'a> {
             },
             Self::Pbkdf2 { .. } => "PBKDF2",
             Self::Scram(_) => "SCRAM-SHA-256",
+            Self::James(_) => JAMES,
         }
     }
 
@@ -255,6 +263,7 @@ impl<'a> Hash<'a> {
                 (*rounds <= MAX_ROUNDS, "1000000 rounds")
             }
             Self::Scram(keys) => (keys.iterations() <= MAX_ROUNDS, "1000000 rounds"),
+            Self::James(hash) => (hash.rounds() <= MAX_ROUNDS, "1000000 rounds"),
             Self::Bcrypt { cost, .. } => (*cost <= MAX_BCRYPT_COST, "cost 14"),
             Self::Yescrypt { params, .. } => (
                 yescrypt_octets(params) <= MAX_YESCRYPT_BYTES,
@@ -272,6 +281,7 @@ impl<'a> Hash<'a> {
         let (name, encoding) = split_encoding(scheme);
         let crypt_scheme = CRYPT_SCHEMES.into_iter().find(|known| *known == name);
         match (name, crypt_id(text), crypt_scheme) {
+            (JAMES, ..) => return JamesHash::read(text).map(Self::James),
             ("PBKDF2", ..) => return pbkdf2(text).ok_or(HashError::Malformed("PBKDF2")),
             ("SCRAM-SHA-256", ..) => {
                 return scram(text).ok_or(HashError::Malformed("SCRAM-SHA-256"));
@@ -563,12 +573,12 @@ fn scram<'a>(text: &str) -> Option<Hash<'a>> {
 }
 
 /// A number without a sign.
-fn number(text: &str) -> Option<u32> {
+pub(super) fn number(text: &str) -> Option<u32> {
     let is_number = text.bytes().all(|octet| octet.is_ascii_digit());
     is_number.then(|| text.parse().ok())?
 }
 
-fn octets_of_base64(text: &str) -> Option<Vec<u8>> {
+pub(super) fn octets_of_base64(text: &str) -> Option<Vec<u8>> {
     const ENGINE: GeneralPurpose = GeneralPurpose::new(
         &alphabet::STANDARD,
         PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent),
@@ -576,7 +586,7 @@ fn octets_of_base64(text: &str) -> Option<Vec<u8>> {
     ENGINE.decode(text).ok()
 }
 
-fn octets_of_hex(text: &str) -> Option<Vec<u8>> {
+pub(super) fn octets_of_hex(text: &str) -> Option<Vec<u8>> {
     let digit = |octet: u8| char::from(octet).to_digit(16);
     let (pairs, rest) = text.as_bytes().as_chunks();
     let octet = |&[high, low]: &[u8; 2]| u8::try_from(digit(high)? * 16 + digit(low)?).ok();

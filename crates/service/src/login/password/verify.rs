@@ -115,6 +115,9 @@ impl Hash<'_> {
                 computed.ct_eq(digest)
             }
             Self::Scram(keys) => return Ok(keys.are_of(password)),
+            Self::James(hash) => {
+                return Ok(str::from_utf8(password).is_ok_and(|text| hash.matches(text)));
+            }
         };
         Ok(is_equal.into())
     }
@@ -181,7 +184,7 @@ impl DigestFunction {
     }
 }
 
-fn digest<D: Digest>(parts: [&[u8]; 2]) -> Vec<u8> {
+pub(super) fn digest<D: Digest>(parts: [&[u8]; 2]) -> Vec<u8> {
     let mut digest = D::new();
     for part in parts {
         digest.update(part);
@@ -220,7 +223,7 @@ mod tests {
             let other = password.replacen('e', "a", 1);
             assert!(!verify(hash, &other, &mut memory).unwrap(), "{line}");
         }
-        assert_eq!(schemes.len(), 18, "{schemes:?}");
+        assert_eq!(schemes.len(), 19, "{schemes:?}");
     }
 
     /// The old server has hashed what an old client sent.
