@@ -1,6 +1,6 @@
 //! Reads the accounts in a table or a passwd file.
 
-use crate::headings::{self, ACTIVE, ADDRESS, Headings, NAME, PASSWORD, QUOTA};
+use crate::headings::{self, ACTIVE, ADDRESS, Headings, JAMES_USERS, NAME, PASSWORD, QUOTA};
 use crate::line::{Line, NoEntry};
 use crate::passwd::{self, PasswdFields};
 use crate::status::{EntryStatus, StatusColumns};
@@ -31,6 +31,8 @@ struct Columns {
     address: usize,
     /// None in a list of addresses.
     password: Option<usize>,
+    /// Only in a table of Apache James.
+    algorithm: Option<usize>,
     quota: Option<usize>,
     active: Option<usize>,
     status: StatusColumns,
@@ -64,6 +66,8 @@ pub struct AccountRow {
     pub name: String,
     /// A password or a hash; empty if there is none.
     pub password: String,
+    /// In a table of Apache James: the algorithm of the hash.
+    pub james_algorithm: Option<String>,
     /// The values after the password, in a table without headings.
     pub extra_columns: Option<ExtraColumns>,
     /// The value in the column `quota`; empty if there is none.
@@ -88,8 +92,20 @@ pub enum ExtraColumns {
 }
 
 impl Columns {
+    fn of(headings: &Headings<'_>, address: usize) -> Self {
+        Self {
+            address,
+            password: headings.columns(PASSWORD).next(),
+            algorithm: None,
+            quota: headings.columns(QUOTA).next(),
+            active: headings.columns(ACTIVE).next(),
+            status: StatusColumns::of(headings),
+        }
+    }
+
     fn besides_address(&self) -> Vec<Option<usize>> {
-        self.status.with(&[self.password, self.quota, self.active])
+        self.status
+            .with(&[self.password, self.algorithm, self.quota, self.active])
     }
 }
 
@@ -97,6 +113,17 @@ impl<'a> AccountTable<'a> {
     /// Finds the columns by their headings; without headings they are the first two.
     pub fn of(text: &'a Text) -> Result<Self, ColumnError> {
         let table = Table::of(text);
+        if let Some((headings, [name, digest, algorithm])) =
+            Headings::find_layout(&table, &JAMES_USERS)
+        {
+            let columns = Columns {
+                password: Some(digest),
+                algorithm: Some(algorithm),
+                ..Columns::of(&headings, name)
+            };
+            return Ok(Self::with_headings(table, headings, columns));
+        }
+
         let headings = Headings::find(&table, &[ADDRESS, PASSWORD]);
         let headings = headings.or_else(|| Headings::find(&table, &[ADDRESS]));
         let Some(headings) = headings.or_else(|| Headings::find_by_position(&table)) else {
@@ -108,31 +135,29 @@ impl<'a> AccountTable<'a> {
             return Err(ColumnError::TwoAddresses(one, other));
         }
         let address = addresses.first().copied().unwrap_or_default();
-        let columns = Columns {
-            address,
-            password: headings.columns(PASSWORD).next(),
-            quota: headings.columns(QUOTA).next(),
-            active: headings.columns(ACTIVE).next(),
-            status: StatusColumns::of(&headings),
-        };
+        let columns = Columns::of(&headings, address);
         // Without a known heading, the address has to be the first column and the only unknown one.
         let known = columns.besides_address();
         if addresses.is_empty() && headings.others(&table, &known) != [headings.name(0)] {
             return Err(ColumnError::UnknownHeadings(headings.line()));
         }
-        let found = Self {
-            table,
-            headings: Some(headings),
-            columns,
-            title: None,
-            first_line: None,
-            has_addresses: has_mostly_addresses(&table, address),
-            is_wide: false,
-        };
+        let found = Self::with_headings(table, headings, columns);
         if found.columns.password.is_none() && !found.ignored_columns().is_empty() {
             return Err(ColumnError::NoPassword);
         }
         Ok(found)
+    }
+
+    fn with_headings(table: Table<'a>, headings: Headings<'a>, columns: Columns) -> Self {
+        Self {
+            table,
+            headings: Some(headings),
+            title: None,
+            first_line: None,
+            has_addresses: has_mostly_addresses(&table, columns.address),
+            is_wide: false,
+            columns,
+        }
     }
 
     /// Takes the first two columns for address and password, whatever is written above them.
@@ -178,7 +203,9 @@ impl<'a> AccountTable<'a> {
     pub fn lines(&self) -> impl Iterator<Item = Line<AccountRow>> {
         // Headings that were found by their position are reported, since they may be an account.
         let known = self.headings.as_ref();
-        let known = known.filter(|headings| headings.columns(ADDRESS).next().is_some());
+        let known = known.filter(|headings| {
+            self.columns.algorithm.is_some() || headings.columns(ADDRESS).next().is_some()
+        });
         let is_headings = move |row: &Row<'_>| known.is_some_and(|at| at.is_at(row));
         let rows = self.table.rows().filter(headings::may_be_data);
         rows.filter(move |row| !is_headings(row)).map(|row| Line {
@@ -229,6 +256,7 @@ impl<'a> AccountTable<'a> {
         Ok(AccountRow {
             name: name.to_owned(),
             password: password.to_owned(),
+            james_algorithm: columns.algorithm.map(|column| row.cell(column).to_owned()),
             quota: cell(columns.quota).to_owned(),
             is_active: headings::is_active(cell(columns.active)),
             status: columns.status.read(&row),

@@ -59,6 +59,13 @@ pub(crate) const TARGETS: Words = &[
     "ziel",
 ];
 
+/// Name, digest and algorithm of the users of Apache James: on Cassandra, with JPA, on Postgres.
+pub(crate) const JAMES_USERS: [[Words; 3]; 3] = [
+    [&["name"], &["passwd"], &["algorithm"]],
+    [&["username"], &["password"], &["passwordhashalgorithm"]],
+    [&["username"], &["hashedpassword"], &["algorithm"]],
+];
+
 /// The row with the headings of a table.
 #[derive(Debug)]
 pub(crate) struct Headings<'a> {
@@ -72,6 +79,18 @@ impl<'a> Headings<'a> {
     pub(crate) fn find(table: &Table<'a>, wanted: &[Words]) -> Option<Self> {
         let row = top(table).find(|row| wanted.iter().all(|words| has(row, words)))?;
         Some(Self::at(table, row))
+    }
+
+    /// Finds the headings of one of these layouts, and the columns in the order of that layout.
+    pub(crate) fn find_layout(
+        table: &Table<'a>,
+        layouts: &[[Words; 3]],
+    ) -> Option<(Self, [usize; 3])> {
+        layouts.iter().find_map(|layout| {
+            let headings = Self::find(table, layout)?;
+            let [first, second, third] = layout.map(|words| headings.columns(words).next());
+            Some((headings, [first?, second?, third?]))
+        })
     }
 
     /// Finds headings that have no known word for the address: the first row with several values,
@@ -115,7 +134,10 @@ impl<'a> Headings<'a> {
     pub(crate) fn are_in(table: &Table<'_>) -> bool {
         top(table).any(|row| {
             let has = |words| has(&row, words);
-            (has(ADDRESS) || has(ALIAS)) && (has(PASSWORD) || has(TARGETS))
+            let is_of_james = JAMES_USERS
+                .into_iter()
+                .any(|layout| layout.into_iter().all(has));
+            is_of_james || (has(ADDRESS) || has(ALIAS)) && (has(PASSWORD) || has(TARGETS))
         })
     }
 

@@ -1,5 +1,7 @@
 //! Turns a row of another server's user table into the account to create.
 
+use std::borrow::Cow;
+
 use cassmail_store::directory::AccountState;
 use cassmail_tables::{
     AccountRow, AccountTable, EntryStatus, ExtraColumns, LoginBlock, NoEntry, PasswdFields,
@@ -160,7 +162,7 @@ impl<'a> RowRules<'a> {
         row: &AccountRow,
     ) -> Result<ImportedAccount, NoEntry> {
         let address = with_domain(&row.name, self.options.domain.as_deref())?;
-        let value = secret::normalized(self.password_text(row)?);
+        let value = self.value(row)?;
         let found = self.password(row, &value)?;
         let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
         if found == PasswordValue::Password(&value) {
@@ -190,6 +192,19 @@ impl<'a> RowRules<'a> {
             account.apply(fields, self.today);
         }
         Ok(account)
+    }
+
+    /// The password or hash of a row, in the form in which it is judged.
+    fn value<'r>(&self, row: &'r AccountRow) -> Result<Cow<'r, str>, NoEntry> {
+        let Some(algorithm) = &row.james_algorithm else {
+            return Ok(secret::normalized(self.password_text(row)?));
+        };
+        let value = secret::of_james(algorithm, &row.name, &row.password);
+        value.map(Cow::Owned).map_err(|error| {
+            NoEntry::Rejected(format!(
+                "{error}; export this user again, or empty the hash and set a new password"
+            ))
+        })
     }
 
     /// The password or hash as it is written. Only a password can continue after a comma.
@@ -405,6 +420,31 @@ mod tests {
             let account = accounts(&format!("a,{DES}\n{others}")).remove(0).unwrap();
             assert_eq!(account.password, ImportedPassword::Clear(DES.to_owned()));
             assert!(account.notes[0].contains("looks like a hash"));
+        }
+    }
+
+    #[test]
+    fn users_of_james_keep_their_algorithm_and_their_name_as_the_salt() {
+        const DIGEST: &str = "W8r/fyL/UzygmbNAjq2HbA67qac=";
+        for headings in [
+            "name,passwd,algorithm",
+            "USER_NAME,PASSWORD,PASSWORD_HASH_ALGORITHM",
+            "username,hashed_password,algorithm",
+        ] {
+            let table =
+                format!("{headings}\nann,{DIGEST}\\r\\n,SHA-1/salted\nben,,\ncarl,a b,NONE");
+            let hash = format!("{{JAMES}}SHA-1/salted$YW5u${DIGEST}");
+            let expected = [
+                json!({ "address": "ann@b.example", "password_hash": hash }),
+                json!({ "address": "ben@b.example", "password_hash": "*" }),
+                json!({ "address": "carl@b.example", "password": "a b" }),
+            ];
+            assert_eq!(sent(&table), expected);
+
+            for algorithm in ["", "MD2", "SHA-256"] {
+                let table = format!("{headings}\nann,{DIGEST},{algorithm}");
+                assert!(accounts(&table)[0].is_err(), "{table}");
+            }
         }
     }
 

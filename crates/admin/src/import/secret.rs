@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use cassmail_service::{HashError, imported_scheme, marked_password, usual_spelling};
+use cassmail_service::{HashError, imported_scheme, james_hash, marked_password, usual_spelling};
 
 /// The meaning of a value in the password column.
 #[derive(Debug, PartialEq, Eq)]
@@ -95,9 +95,27 @@ pub(super) fn normalized(value: &str) -> Cow<'_, str> {
     usual_spelling(value)
 }
 
+/// The value that stands for the columns of a user of Apache James.
+pub(super) fn of_james(
+    algorithm: &str,
+    user_name: &str,
+    digest: &str,
+) -> Result<String, HashError> {
+    if matches!(digest, "" | "null" | "NULL" | "\\N") {
+        return Ok(String::new());
+    }
+    if matches!(algorithm, "NONE" | "NONE/plain") {
+        return Ok(format!("{{PLAIN}}{digest}"));
+    }
+
+    let hash = james_hash(algorithm, user_name, &without_line_ends(digest));
+    imported_scheme(&hash)?;
+    Ok(hash)
+}
+
 /// Removes the line ends that encoders of base64 add, also where an export has escaped them once
 /// or twice.
-pub(super) fn without_line_ends(value: &str) -> String {
+fn without_line_ends(value: &str) -> String {
     const LINE_ENDS: [&str; 6] = ["\r", "\n", r"\\r", r"\\n", r"\r", r"\n"];
     LINE_ENDS
         .iter()

@@ -61,6 +61,15 @@ impl PasswordTable {
 
 /// The password of a row. What only resembles a hash is tried: the old server decides.
 fn password(row: &AccountRow) -> Result<Secret, NoEntry> {
+    const IS_HASH: &str = "a hash, but the old server needs the password itself";
+    if row
+        .james_algorithm
+        .as_ref()
+        .is_some_and(|name| name != "NONE")
+    {
+        return Err(NoEntry::rejected(IS_HASH));
+    }
+
     let value = usual_spelling(match &row.extra_columns {
         Some(ExtraColumns::InPassword(whole)) => whole,
         _ => &row.password,
@@ -68,9 +77,7 @@ fn password(row: &AccountRow) -> Result<Secret, NoEntry> {
     match secret::typed(&value) {
         Ok(PasswordValue::Password("")) => Err(NoEntry::rejected("no password")),
         Ok(PasswordValue::Password(password)) => Ok(Secret::new(password.to_owned())),
-        Ok(_) => Err(NoEntry::rejected(
-            "a hash, but the old server needs the password itself",
-        )),
+        Ok(_) => Err(NoEntry::rejected(IS_HASH)),
         Err(_) => Ok(Secret::new(value.into_owned())),
     }
 }
