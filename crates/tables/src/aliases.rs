@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use crate::alias_file::{self, FileEntry};
 use crate::headings::{self, ACTIVE, ADDRESS, ALIAS, Headings, NAME, TARGETS, Words};
+use crate::james_mappings::JamesMappings;
 use crate::line::{Line, NoEntry, with_domain};
 use crate::status::{EntryStatus, StatusColumns, UNKNOWN_STATUS};
 use crate::table::{Row, Table};
@@ -27,6 +28,8 @@ pub struct Alias {
     pub address: String,
     /// At least one address; `@DOMAIN` for the same address in that domain.
     pub targets: Vec<String>,
+    /// Whether the old server marks it as the forward of an account.
+    pub is_forward: bool,
     /// Whether a target for the vacation replies of PostfixAdmin was removed.
     pub had_vacation: bool,
     /// Why it may work differently here than on the old server.
@@ -43,10 +46,29 @@ struct Columns {
     has_domains: bool,
 }
 
+impl Alias {
+    pub(crate) fn new(address: String, targets: Vec<String>) -> Self {
+        Self {
+            address,
+            targets,
+            is_forward: false,
+            had_vacation: false,
+            warning: None,
+        }
+    }
+}
+
 impl AliasTable {
     /// Reads a file in whichever form it is. `domain` completes names without one.
     pub fn read(text: &Text, domain: Option<&str>) -> Self {
         let table = Table::of(text);
+        if let Some(mappings) = JamesMappings::find(table) {
+            return Self {
+                lines: joined(mappings.lines()).into_iter().map(needed).collect(),
+                ignored_columns: mappings.ignored_columns(),
+            };
+        }
+
         match Columns::find(&table) {
             Some((columns, headings)) => of_table(&table, &headings, &columns, domain),
             None => of_file(text.as_str(), domain),
@@ -57,7 +79,10 @@ impl AliasTable {
     /// memory for each target.
     pub fn count_targets(text: &Text) -> Vec<(usize, usize)> {
         let table = Table::of(text);
-        let Some((columns, headings)) = Columns::find(&table) else {
+        let of_james = JamesMappings::find(table).map(|found| (found.mapping, found.headings));
+        let of_others =
+            || Columns::find(&table).map(|(columns, headings)| (columns.targets, headings));
+        let Some((targets, headings)) = of_james.or_else(of_others) else {
             let count = |entry: FileEntry<'_>| (entry.line, words(&entry.targets).count());
             return alias_file::entries(text.as_str())
                 .into_iter()
@@ -67,7 +92,7 @@ impl AliasTable {
         let rows = table
             .rows()
             .filter(|row| !row.is_comment() && !headings.is_at(row));
-        rows.map(|row| (row.line, words(row.cell(columns.targets)).count()))
+        rows.map(|row| (row.line, words(row.cell(targets)).count()))
             .collect()
     }
 
@@ -103,10 +128,8 @@ fn of_table(
     domain: Option<&str>,
 ) -> AliasTable {
     let entry = |row: &Row<'_>| {
-        headings::check_no_comment(row)?;
-        headings.check_is_data(row)?;
-        headings::check_quotes(row)?;
-        headings.check_width(row)?;
+        headings.check_row(row)?;
+
         let active = columns.active.map_or("", |column| row.cell(column));
         let status = columns.status.read(row);
         if !headings::is_active(active)? || status == EntryStatus::Disabled {
@@ -142,6 +165,7 @@ fn joined(lines: impl Iterator<Item = Line<Alias>>) -> Vec<Line<Alias>> {
             let place = *places.entry(alias.address.clone()).or_insert(joined.len());
             if let Some(Ok(first)) = joined.get_mut(place).map(|first| &mut first.entry) {
                 first.targets.append(&mut alias.targets);
+                first.is_forward |= alias.is_forward;
                 first.had_vacation |= alias.had_vacation;
                 first.warning = first.warning.or(alias.warning);
                 let reason = "its targets are added to the first line of this alias";
@@ -167,6 +191,7 @@ fn of_file(text: &str, domain: Option<&str>) -> AliasTable {
         }
         check_no_domain(entry, &domains, domain.is_some())?;
         check_no_active_column(entry)?;
+        check_no_domain_column(entry, &domains)?;
         alias(entry.name, &entry.targets, domain)
     };
     let lines = entries.iter().map(|entry| Line {
@@ -232,6 +257,28 @@ fn check_no_active_column(entry: &FileEntry<'_>) -> Result<(), NoEntry> {
     Ok(())
 }
 
+/// Rejects a row such as `sales,example.org,ann@example.org`, whose second value is the domain of
+/// the alias and no target. Apache James has such a table.
+fn check_no_domain_column(entry: &FileEntry<'_>, domains: &HashSet<String>) -> Result<(), NoEntry> {
+    let is_table = matches!(entry.separator, Some(',' | ';' | '\t')) && !entry.name.contains('@');
+    let mut values = words(&entry.targets).map(str::to_lowercase);
+    let (Some(second), Some(third)) = (values.next(), values.next()) else {
+        return Ok(());
+    };
+
+    let is_domain = domains.contains(&second) || third.ends_with(&format!("@{second}"));
+    let has_type = third
+        .split_once(':')
+        .is_some_and(|(kind, _)| !kind.is_empty());
+    if is_table && (is_domain || has_type) {
+        return Err(NoEntry::rejected(
+            "the second value is a domain; for Apache James, begin the table with the headings: \
+             user,domain,mapping",
+        ));
+    }
+    Ok(())
+}
+
 fn words(targets: &str) -> impl Iterator<Item = &str> {
     let words = targets.split(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"'));
     words.filter(|word| !word.is_empty())
@@ -261,11 +308,10 @@ fn alias(name: &str, targets: &str, domain: Option<&str>) -> Result<Alias, NoEnt
         return Err(NoEntry::left_out(OWN_MAIL));
     }
     let targets = targets.iter().map(|target| with_domain(target, domain));
+    let address = with_domain(catch_all.unwrap_or(name), domain)?;
     Ok(Alias {
-        address: with_domain(catch_all.unwrap_or(name), domain)?,
-        targets: targets.collect::<Result<_, _>>()?,
         had_vacation: !vacation.is_empty(),
-        warning: None,
+        ..Alias::new(address, targets.collect::<Result<_, _>>()?)
     })
 }
 

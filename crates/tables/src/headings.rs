@@ -66,6 +66,12 @@ pub(crate) const JAMES_USERS: [[Words; 3]; 3] = [
     [&["username"], &["hashedpassword"], &["algorithm"]],
 ];
 
+/// Local part, domain and targets of the mappings of Apache James: on Cassandra, and in SQL.
+pub(crate) const JAMES_MAPPINGS: [[Words; 3]; 2] = [
+    [&["user"], &["domain"], &["mapping"]],
+    [&["username"], &["domainname"], &["targetaddress"]],
+];
+
 /// The row with the headings of a table.
 #[derive(Debug)]
 pub(crate) struct Headings<'a> {
@@ -136,6 +142,7 @@ impl<'a> Headings<'a> {
             let has = |words| has(&row, words);
             let is_of_james = JAMES_USERS
                 .into_iter()
+                .chain(JAMES_MAPPINGS)
                 .any(|layout| layout.into_iter().all(has));
             is_of_james || (has(ADDRESS) || has(ALIAS)) && (has(PASSWORD) || has(TARGETS))
         })
@@ -188,6 +195,14 @@ impl<'a> Headings<'a> {
             return Err(NoEntry::left_out("the headings again"));
         }
         Ok(())
+    }
+
+    /// Checks that a row has data, and that its values are in their columns.
+    pub(crate) fn check_row(&self, row: &Row<'_>) -> Result<(), NoEntry> {
+        check_no_comment(row)?;
+        self.check_is_data(row)?;
+        check_quotes(row)?;
+        self.check_width(row)
     }
 
     /// Rejects a row with more values than columns: a separator in a value has shifted the others.

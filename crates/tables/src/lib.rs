@@ -23,6 +23,7 @@ mod accounts;
 mod alias_file;
 mod aliases;
 mod headings;
+mod james_mappings;
 mod line;
 mod passwd;
 mod status;

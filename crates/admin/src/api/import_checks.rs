@@ -29,6 +29,9 @@ pub struct AliasEntry {
     pub address: String,
     /// Addresses; `@DOMAIN` for the same address in that domain.
     pub targets: Vec<String>,
+    /// Whether the address is an account that forwards. Then it need not be one of the targets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_forward: bool,
 }
 
 /// The result for one entry.
@@ -42,13 +45,16 @@ pub struct AliasVerdictInfo {
     /// For a forward: its targets, without the account itself.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub forward_to: Vec<String>,
+    /// For an entry with `is_forward`: whether the account is none of its own targets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_no_copy: bool,
     /// Targets that would get no mail, since they do not exist or are disabled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_targets: Vec<String>,
 }
 
 /// What an import does with an entry. `keep`: it exists already. `forward`: the address is an
-/// account, which keeps a copy.
+/// account, which keeps a copy unless `keeps_no_copy` is true.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ImportAction {

@@ -60,6 +60,7 @@ fn read_lines(table: AliasTable, report: &mut ImportReport) -> Vec<AliasLine> {
         let entry = AliasEntry {
             address: alias.address,
             targets: alias.targets,
+            is_forward: alias.is_forward,
         };
         lines.push(AliasLine { number, entry });
     }
@@ -98,6 +99,7 @@ async fn apply(
     let AliasEntry {
         address,
         mut targets,
+        ..
     } = entry;
     let domain = |text: &str| text.trim_start_matches('@').to_owned();
     let answer = match verdict.action {
@@ -129,7 +131,7 @@ async fn apply(
         ImportAction::Forward => {
             let new = Json(accounts::ForwardChange {
                 targets: Some(verdict.forward_to.clone()),
-                keep_copy: Some(true),
+                keep_copy: Some(!verdict.keeps_no_copy),
             });
             client.call(&accounts::SET_FORWARD, [&address], &new).await
         }
@@ -148,6 +150,9 @@ fn record(report: &mut ImportReport, line: usize, entry: AliasEntry, verdict: Al
         }),
     }
     match verdict.action {
+        ImportAction::Forward if verdict.keeps_no_copy => {
+            report.note(line, "the account forwards, and keeps no copy");
+        }
         ImportAction::Forward => report.note(line, "the account forwards, and keeps a copy"),
         ImportAction::AddDomain => {
             report.note(

@@ -64,7 +64,9 @@ async fn refusal(api: &Api, rights: &Rights, entry: &ForeignAlias) -> ApiResult<
         return Ok(None);
     }
     let (domain, targets) = match entry {
-        ForeignAlias::Address { address, targets } => (address.domain(), &targets[..]),
+        ForeignAlias::Address {
+            address, targets, ..
+        } => (address.domain(), &targets[..]),
         ForeignAlias::CatchAll { domain, target } => (domain, std::slice::from_ref(target)),
         ForeignAlias::Domain { .. } => {
             let text = "permission denied: only administrators of the whole server add domains";
@@ -89,6 +91,7 @@ fn read_entry(entry: &AliasEntry) -> ApiResult<ForeignAlias> {
         return Ok(ForeignAlias::Address {
             address: field("address", &entry.address)?,
             targets: read_targets(&entry.targets)?,
+            is_forward: entry.is_forward,
         });
     };
     let domain = field("address", domain)?;
@@ -114,6 +117,7 @@ impl AliasVerdictInfo {
             action: ImportAction::Reject,
             problem: Some(problem),
             forward_to: Vec::new(),
+            keeps_no_copy: false,
             dead_targets: Vec::new(),
         }
     }
@@ -122,17 +126,25 @@ impl AliasVerdictInfo {
 impl From<AliasPlan> for AliasVerdictInfo {
     fn from(plan: AliasPlan) -> Self {
         let texts = |all: &[Address]| all.iter().map(ToString::to_string).collect();
+        let keeps_no_copy = matches!(
+            plan.action,
+            AliasAction::Forward {
+                keeps_copy: false,
+                ..
+            }
+        );
         let (action, forward_to) = match plan.action {
             AliasAction::Keep => (ImportAction::Keep, Vec::new()),
             AliasAction::AddAlias => (ImportAction::AddAlias, Vec::new()),
             AliasAction::SetCatchAll => (ImportAction::SetCatchAll, Vec::new()),
             AliasAction::AddDomain => (ImportAction::AddDomain, Vec::new()),
-            AliasAction::Forward(targets) => (ImportAction::Forward, texts(&targets)),
+            AliasAction::Forward { targets, .. } => (ImportAction::Forward, texts(&targets)),
         };
         Self {
             action,
             problem: None,
             forward_to,
+            keeps_no_copy,
             dead_targets: texts(&plan.dead_ends),
         }
     }

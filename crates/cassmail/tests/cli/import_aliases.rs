@@ -8,6 +8,7 @@ on_each_way!(
     each_line_is_judged_after_the_lines_before_it
     an_alias_that_leads_nowhere_does_not_hide_the_postmaster
     accounts_that_keep_a_copy_and_aliases_of_domains_are_imported
+    a_forward_of_james_needs_its_account_and_may_keep_no_copy
 );
 
 fn aliases_of_postfix_and_postfixadmin_are_imported(target: CommandTarget) {
@@ -138,4 +139,25 @@ fn assert_starts(text: &str, starts: &[&str]) {
         .zip(starts)
         .all(|(line, start)| line.starts_with(start));
     assert!(are_equal && text.lines().count() == starts.len(), "{text}");
+}
+
+fn a_forward_of_james_needs_its_account_and_may_keep_no_copy(target: CommandTarget) {
+    let server = target.furnished();
+    checked_import(&server, "account", "carol@here.example\n").done();
+    let table = "user,domain,mapping\n\
+                 bob,here.example,forward:carol@here.example\n\
+                 dave,here.example,forward:carol@here.example\n";
+
+    let remarks = checked_import(&server, "alias", table).stderr;
+    assert!(
+        remarks.contains("-:2: the account forwards, and keeps no copy"),
+        "{remarks}"
+    );
+    assert!(
+        remarks.contains("-:3: dave@here.example has a forward, but"),
+        "{remarks}"
+    );
+
+    let remarks = checked_import(&server, "alias", table).stderr;
+    assert!(remarks.contains("1 already there"), "{remarks}");
 }

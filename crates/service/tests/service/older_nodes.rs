@@ -121,6 +121,7 @@ async fn the_check_of_an_import_knows_of_older_nodes() {
     let keeps_copy = [ForeignAlias::Address {
         address: bob.clone(),
         targets: vec![bob, address("carol@here.example")],
+        is_forward: false,
     }];
     let of_mailu = "$bcrypt-sha256$2b,4$1AZUrNo6P8LwakuaTCnpA.$y17YEa6NvgzZJRXZZtCMKw2YttJUy2m";
     let account = AccountRequest {

@@ -141,3 +141,62 @@ fn a_disabled_alias_is_left_out() {
     let found = lines("alias,goto,disabled\na@x,b@x,1\nc@x,d@x,0\n", None);
     assert_lines(&found, &["2 left out: not active", "3 c@x d@x"]);
 }
+
+#[test]
+fn the_mappings_of_james_are_read_from_each_back_end() {
+    let rows = "office,x,alias:ann@x\nteam,x,group:ann@x\nteam,x,group:ben@y\nsales,x,ann\n\
+                ben,x,\"forward:ben@x;forward:ben@far\"\n*,x,ann@x\n*,old,domainAlias:x\n\
+                carl,y,domain:x\n";
+    let expected = [
+        "2 office@x ann@x",
+        "3 team@x ann@x ben@y",
+        "4 left out: its targets are added...",
+        "5 sales@x ann@x",
+        "6 ben@x ben@x ben@far",
+        "7 @x ann@x",
+        "8 @old @x",
+        "9 carl@y carl@x",
+    ];
+    for headings in [
+        "user,domain,mapping",
+        "USER_NAME,DOMAIN_NAME,TARGET_ADDRESS",
+    ] {
+        for separator in [",", ";", "\t", " | "] {
+            let table = format!("{headings}\n{rows}").replace(',', separator);
+            assert_lines(&lines(&table, Some("other")), &expected);
+        }
+    }
+}
+
+#[test]
+fn a_mapping_of_james_that_cannot_be_imported_rejects_its_whole_address() {
+    for mapping in [
+        "error:gone",
+        "regex:(.*)@x:${1}@y",
+        "a@x",
+        "new:b@x",
+        "alias:",
+        "",
+    ] {
+        let table = format!("user,domain,mapping\na,x,b@x\na,x,{mapping}\nc,x,b@x\n");
+        let expected = ["2 rejected: line 3 is...", "3 rejected: ...", "4 c@x b@x"];
+        assert_lines(&lines(&table, None), &expected);
+    }
+}
+
+#[test]
+fn the_mappings_of_james_need_their_headings() {
+    let table = "sales,x.org,ann@far\nshop,y.org,ann@y.org\nteam,z.org,group:ann@far\n";
+    for line in lines(table, Some("x.org")) {
+        assert!(line.ends_with("user,domain,mapping"), "{line}");
+    }
+}
+
+#[test]
+fn a_long_name_is_not_copied_into_the_targets_of_james() {
+    let name = "n".repeat(256);
+    let table = format!("user,domain,mapping\n{name},x,domain:y\na,{name},b\n");
+    for line in lines(&table, None) {
+        assert!(line.ends_with("at most 255 bytes"), "{line}");
+    }
+}

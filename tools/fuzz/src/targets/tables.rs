@@ -28,6 +28,8 @@ pub(super) const TARGET: Target = Target {
 fn seeds() -> Vec<Vec<u8>> {
     let seeds = [
         "Staff\r\nName;E-Mail;Password;Quota\r\nAnn;ann@x.example;\"a;\"\"b\";1G\r\n",
+        "name,algorithm,passwd,status\nann,SHA-1/legacy,gZVwYsxqZxxer7vIWsqOVSmZ,locked\n",
+        "user,domain,mapping\n*,y.example,domainAlias:x.example\nben,x.example,forward:ben;ann\n",
         "ann@x.example,red,green\nben@x.example,blue\n",
         "ann:$6$a$b:19000:0:90:7:10:1:\nben:!:1:1::/::nologin userdb_quota_rule=*:bytes=1M\n",
         "+---+\n| address | goto |\n+---+\n| a@x.example | b@x.example |\n(1 row)\n",

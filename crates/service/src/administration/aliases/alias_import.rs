@@ -20,6 +20,8 @@ pub enum ForeignAlias {
         address: Address,
         /// The addresses that get its mail.
         targets: Vec<Address>,
+        /// Whether the old server marks it as the forward of an account.
+        is_forward: bool,
     },
     /// The catch-all of a domain.
     CatchAll {
@@ -48,8 +50,13 @@ pub enum AliasAction {
     SetCatchAll,
     /// Add the domain as an alias.
     AddDomain,
-    /// Let the account keep a copy, and forward to these addresses.
-    Forward(Vec<Address>),
+    /// Let the account forward.
+    Forward {
+        /// The targets, without the account itself.
+        targets: Vec<Address>,
+        /// Whether the account gets the mail, too.
+        keeps_copy: bool,
+    },
 }
 
 /// An entry that can be imported.
@@ -76,6 +83,12 @@ pub enum AliasRefusal {
     /// The entry keeps a copy, but there is no mailbox for it.
     #[error("{0} is one of its own targets, but no account; import the accounts first")]
     NoAccount(Address),
+    /// The entry is the forward of an account that does not exist.
+    #[error(
+        "{0} has a forward, but is no account; import the accounts first, or: cassmail alias add \
+         {0} TARGET"
+    )]
+    ForwardWithoutAccount(Address),
     /// The account has another forward.
     #[error("{0} forwards its mail in another way already; see: cassmail account forward {0}")]
     OtherForward(Address),
@@ -210,9 +223,11 @@ impl Administration {
     /// Makes the change for an entry. It replaces nothing.
     async fn import_alias(&self, entry: &ForeignAlias) -> Result<AliasAction, AliasRefusal> {
         match entry {
-            ForeignAlias::Address { address, targets } => {
-                self.import_address(address, targets).await
-            }
+            ForeignAlias::Address {
+                address,
+                targets,
+                is_forward,
+            } => self.import_address(address, targets, *is_forward).await,
             ForeignAlias::CatchAll { domain, target } => {
                 self.import_catch_all(domain, target).await
             }
@@ -224,13 +239,15 @@ impl Administration {
         &self,
         address: &Address,
         targets: &[Address],
+        is_forward: bool,
     ) -> Result<AliasAction, AliasRefusal> {
         let keeps_copy = targets.iter().any(|target| self.is_same(target, address));
         match self.stored_entry_in_served_domain(address).await? {
             (address, Some(AddressEntry::Account { .. })) => {
-                self.import_forward(address, targets, keeps_copy).await
+                self.import_forward(address, targets, is_forward).await
             }
             (address, _) if keeps_copy => Err(AliasRefusal::NoAccount(address)),
+            (address, None) if is_forward => Err(AliasRefusal::ForwardWithoutAccount(address)),
             (address, there) => {
                 self.add_alias(&address, targets.to_vec()).await?;
                 Ok(there.map_or(AliasAction::AddAlias, |_| AliasAction::Keep))
@@ -242,10 +259,12 @@ impl Administration {
         &self,
         address: Address,
         targets: &[Address],
-        keeps_copy: bool,
+        is_forward: bool,
     ) -> Result<AliasAction, AliasRefusal> {
         let mut others = targets.to_vec();
         others.retain(|target| !self.is_same(target, &address));
+        let keeps_copy = others.len() < targets.len();
+
         let names = |targets: &[Address]| -> BTreeSet<Address> {
             targets
                 .iter()
@@ -263,14 +282,17 @@ impl Administration {
             Some(_) => Err(AliasRefusal::OtherForward(address)),
             None if others.is_empty() => Ok(AliasAction::Keep),
             // An old table may still have an alias that has become an account since.
-            None if !keeps_copy => Err(AliasRefusal::IsAccount(address)),
+            None if !keeps_copy && !is_forward => Err(AliasRefusal::IsAccount(address)),
             None => {
                 let change = ForwardingChange {
                     targets: Some(others.clone()),
-                    keeps_copy: Some(true),
+                    keeps_copy: Some(keeps_copy),
                 };
                 self.set_forwarding(&address, change).await?;
-                Ok(AliasAction::Forward(others))
+                Ok(AliasAction::Forward {
+                    targets: others,
+                    keeps_copy,
+                })
             }
         }
     }
