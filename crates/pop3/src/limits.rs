@@ -10,7 +10,8 @@ pub struct Limits {
     /// Octets of an AUTH line and of a response within AUTH, with CRLF. RFC 5034 4 requires what
     /// the mechanisms need; RFC 4954 4 has 12288 for SMTP.
     pub sasl_line: usize,
-    /// Invalid commands before login after which the session is closed.
+    /// Invalid commands before login after which the session is closed. Clients of Apache James
+    /// can send five and still log in.
     pub errors_before_login: u32,
     /// Invalid commands after login after which the session is closed.
     pub errors_after_login: u32,
@@ -30,7 +31,7 @@ impl Default for Limits {
         Self {
             command_line: 255,
             sasl_line: 12_288,
-            errors_before_login: 3,
+            errors_before_login: 6,
             errors_after_login: 20,
             refused_logins: 6,
             idle: Duration::from_mins(10),
