@@ -46,9 +46,17 @@ mount --bind "$own/run" /run
 /// Where `cargo xtask setup` puts the layers of a package. Cargo runs tests in the folder of their
 /// package.
 pub fn layers(package: &str) -> Option<PathBuf> {
-    let layers = Path::new("../../target/layers").join(package);
-    layers.join("complete").canonicalize().ok()?;
-    layers.canonicalize().ok()
+    if_complete(&Path::new("../../target/layers").join(package))
+}
+
+/// The folder into which `cargo xtask setup` has put a library that Debian does not have.
+pub fn library(name: &str) -> Option<PathBuf> {
+    if_complete(&Path::new("../../target/libraries").join(name))
+}
+
+fn if_complete(folder: &Path) -> Option<PathBuf> {
+    folder.join("complete").canonicalize().ok()?;
+    folder.canonicalize().ok()
 }
 
 /// Overlay folders, which remain when the programs in them have ended.

@@ -57,7 +57,7 @@ pub use cassmail::{Cassmail, Readiness};
 pub use configuration::{Configuration, write_certificate};
 pub use corpus::{Message, generated, large, letter, refused, written};
 pub use dovecot::Dovecot;
-pub use enclosure::{EnclosedProgram, Enclosure, layers};
+pub use enclosure::{EnclosedProgram, Enclosure, layers, library};
 pub use files::{create_folder, read_log, set_mode, tail};
 pub use http::{ask, ask_with, http_request, monitoring_page};
 pub use instance::Instance;

@@ -1,5 +1,5 @@
-//! Libraries for the tests that are no packages of Debian: POP3 clients, and axe-core, which checks
-//! that web pages are accessible.
+//! Libraries for the tests that are no packages of Debian: POP3 clients, Apache James, and
+//! axe-core, which checks that web pages are accessible.
 //!
 //! Each is fetched by the package manager of its language, in the version that stands here, into a
 //! folder under `target/libraries`. Where a program has to be compiled with it, that is done there,
@@ -10,54 +10,69 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 
+use super::Extent;
 use crate::command::{command, root, say};
 
 /// Where the sources of the programs are.
-const SOURCES: &str = "tests/e2e/tests/clients/fetchers/libraries";
+const SOURCES: &str = "tests/e2e/tests";
 
 /// A library, and how it gets into the current folder.
 struct Library {
     name: &'static str,
-    /// The program that is compiled with it: a file in `SOURCES`.
-    program: Option<&'static str>,
+    /// The files below `SOURCES` that its installation needs.
+    sources: &'static [&'static str],
+    /// The smallest run whose tests use it.
+    extent: Extent,
     install: &'static str,
 }
 
-const LIBRARIES: [Library; 4] = [
+const LIBRARIES: [Library; 5] = [
     Library {
         name: "axe-core",
-        program: None,
+        sources: &[],
+        extent: Extent::Ordinary,
         install: "npm install --silent axe-core@4.14.1",
     },
     Library {
         name: "node-pop3",
-        program: None,
+        sources: &[],
+        extent: Extent::Ordinary,
         install: "npm install --silent node-pop3@0.9.1",
     },
     Library {
         name: "go-pop3",
-        program: Some("fetch.go"),
+        sources: &["clients/fetchers/libraries/fetch.go"],
+        extent: Extent::Ordinary,
         install: "go mod init fetch
             go get github.com/knadh/go-pop3@v1.0.2
             go build fetch.go",
     },
     Library {
         name: "jakarta-mail",
-        program: Some("Fetch.java"),
+        sources: &["clients/fetchers/libraries/Fetch.java"],
+        extent: Extent::Ordinary,
         install: "copy() { mvn -q -B dependency:copy -DoutputDirectory=. -Dartifact=$1; }
             copy org.eclipse.angus:jakarta.mail:2.0.5
             copy jakarta.activation:jakarta.activation-api:2.1.4
             javac -cp '*' Fetch.java",
     },
+    Library {
+        name: "james",
+        sources: &["package/cluster/james/pom.xml"],
+        extent: Extent::Full,
+        install: "mvn -q -B dependency:copy-dependencies -DoutputDirectory=jars
+            python3 -m pip install --quiet --target python cqlsh==6.2.2",
+    },
 ];
 
 /// The libraries that are not there, or not as they are wanted now.
-pub(crate) fn missing() -> Vec<&'static str> {
+pub(crate) fn missing(extent: Extent) -> Vec<&'static str> {
+    let is_needed = |library: &&Library| library.extent == extent || extent == Extent::Full;
     let is_missing = |library: &&Library| {
         let complete = fs::read_to_string(library.complete()).ok();
         complete.is_none() || complete != library.recipe().ok()
     };
-    let missing = LIBRARIES.iter().filter(is_missing);
+    let missing = LIBRARIES.iter().filter(is_needed).filter(is_missing);
     missing.map(|library| library.name).collect()
 }
 
@@ -70,8 +85,9 @@ pub(crate) fn install(name: &str) -> Result<()> {
         fs::remove_dir_all(&folder).with_context(|| format!("{} stays", folder.display()))?;
     }
     fs::create_dir_all(&folder)?;
-    if let Some(program) = library.program {
-        fs::copy(root().join(SOURCES).join(program), folder.join(program))?;
+    for source in library.sources {
+        let source = root().join(SOURCES).join(source);
+        fs::copy(&source, folder.join(source.file_name().unwrap_or_default()))?;
     }
     say(&format!("installing {name} in {}", folder.display()));
     let mut shell = command("sh", &["-euc", library.install]);
@@ -100,10 +116,10 @@ impl Library {
 
     /// All that it is made of: when that changes, it is made again.
     fn recipe(&self) -> Result<String> {
-        let program = self
-            .program
-            .map(|program| root().join(SOURCES).join(program));
-        let program = program.map(fs::read_to_string).transpose()?;
-        Ok(format!("{}\n{}", self.install, program.unwrap_or_default()))
+        let mut recipe = format!("{}\n", self.install);
+        for source in self.sources {
+            recipe += &fs::read_to_string(root().join(SOURCES).join(source))?;
+        }
+        Ok(recipe)
     }
 }

@@ -74,7 +74,7 @@ pub fn run(extent: Extent) -> Result<()> {
     let wanted = missing(extent);
     let layers = layers::missing(extent);
     let python = python::missing();
-    let libraries = libraries::missing();
+    let libraries = libraries::missing(extent);
     if wanted.is_empty() && layers.is_empty() && python.is_empty() && libraries.is_empty() {
         say("all programs that the tests use are installed");
         return Ok(());
@@ -128,7 +128,7 @@ pub fn remind(extent: Extent) -> usize {
             layers.join(", ")
         ));
     }
-    let elsewhere = [python::missing(), &libraries::missing()].concat();
+    let elsewhere = [python::missing(), &libraries::missing(extent)].concat();
     if !elsewhere.is_empty() {
         say(&format!(
             "left out: the tests with {}, which are not installed: cargo xtask setup",

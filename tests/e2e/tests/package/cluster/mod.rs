@@ -4,6 +4,7 @@ mod changes;
 mod failing_nodes;
 mod first_contact;
 mod growth;
+mod james;
 mod judge;
 mod moving;
 mod notices;

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use cassmail_testbed::{Dovecot, Enclosure, Machine, ManualStep, is_alike, manual_steps, settings};
+use cassmail_testbed::{
+    Dovecot, Enclosure, Machine, ManualStep, is_alike, manual_section, manual_steps, settings,
+};
 
 use crate::skip::installed;
 
@@ -57,7 +59,7 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
         .start_on(&machine);
 
     let mut printed = 0;
-    for step in manual_steps("manual/moving.md") {
+    for step in steps_without_james() {
         match step {
             ManualStep::Write { file, text } => {
                 let path = Path::new(HOME).join(file);
@@ -75,6 +77,21 @@ fn mailboxes_move_as_the_manual_describes_and_dovecot_can_take_them_back() {
     }
     assert_eq!(printed, 15);
     dovecot_takes_the_export(&machine);
+}
+
+/// The steps of the page, without those that the tests of the package type with the real James.
+fn steps_without_james() -> Vec<ManualStep> {
+    const PAGE: &str = "manual/moving.md";
+    let mut steps = manual_steps(PAGE);
+    for heading in ["From Apache James", "The remaining mailboxes"] {
+        let section = manual_section(PAGE, heading);
+        let start = steps
+            .windows(section.len())
+            .position(|part| part == section)
+            .expect(heading);
+        steps.drain(start..start + section.len());
+    }
+    steps
 }
 
 fn run_typed(machine: &Machine, command: &str, output: &str) {

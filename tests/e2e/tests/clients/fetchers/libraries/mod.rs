@@ -3,10 +3,9 @@
 //! All programs get the same arguments: port, kind of TLS, user, password and a folder. They write
 //! each message into a file there, delete it, and end the session.
 
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cassmail_testbed::PASSWORD;
+use cassmail_testbed::{PASSWORD, library};
 
 use super::Fetcher;
 use crate::endpoint::{ClientRun, files, run_successfully};
@@ -145,13 +144,13 @@ impl Fetcher for NodePop3 {
     }
 
     fn is_installed() -> bool {
-        folder(Self::NAME).is_some()
+        library(Self::NAME).is_some()
     }
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
         let mut node = client.command("node");
         // Node.js searches for packages from the current folder upwards.
-        node.current_dir(folder(Self::NAME).expect("it is installed"));
+        node.current_dir(library(Self::NAME).expect("it is installed"));
         node.args(["--input-type=module", "-"]);
         fetch(client, &mut node, include_bytes!("fetch.mjs"))
     }
@@ -166,11 +165,11 @@ impl Fetcher for GoPop3 {
     const UPGRADES: bool = false;
 
     fn is_installed() -> bool {
-        folder(Self::NAME).is_some()
+        library(Self::NAME).is_some()
     }
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
-        let program = folder(Self::NAME).expect("it is installed").join("fetch");
+        let program = library(Self::NAME).expect("it is installed").join("fetch");
         fetch(client, &mut Command::new(program), b"")
     }
 }
@@ -182,11 +181,11 @@ impl Fetcher for JakartaMail {
     const DELETES: bool = true;
 
     fn is_installed() -> bool {
-        folder(Self::NAME).is_some()
+        library(Self::NAME).is_some()
     }
 
     fn fetch(client: &ClientRun<'_>) -> Vec<Vec<u8>> {
-        let folder = folder(Self::NAME).expect("it is installed");
+        let folder = library(Self::NAME).expect("it is installed");
         let classes = format!("{0}:{0}/*", folder.display());
         let mut java = client.command("java");
         java.args(["--class-path", &classes, "Fetch"]);
@@ -208,12 +207,4 @@ fn fetch(client: &ClientRun<'_>, program: &mut Command, input: &[u8]) -> Vec<Vec
 fn is_well(command: &str) -> bool {
     let ended = Command::new("sh").args(["-c", command]).output();
     ended.is_ok_and(|ended| ended.status.success())
-}
-
-/// The folder where `cargo xtask setup` puts libraries that Debian does not have, with the programs
-/// that use them. Cargo runs tests in the folder of their package.
-fn folder(library: &str) -> Option<PathBuf> {
-    let folder = Path::new("../../target/libraries").join(library);
-    folder.join("complete").canonicalize().ok()?;
-    folder.canonicalize().ok()
 }

@@ -1,0 +1,24 @@
+<!-- The jars for James.java and Hashes.java, which cargo xtask setup downloads. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>cassmail</groupId>
+  <artifactId>james-fixture</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.james</groupId>
+      <artifactId>james-server-memory-app</artifactId>
+      <version>3.8.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.james</groupId>
+      <artifactId>james-server-data-cassandra</artifactId>
+      <version>3.8.1</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.james</groupId>
+      <artifactId>james-server-data-jpa</artifactId>
+      <version>3.8.1</version>
+    </dependency>
+  </dependencies>
+</project>
