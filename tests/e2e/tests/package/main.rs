@@ -10,6 +10,7 @@ mod life;
 mod machine;
 mod manual;
 mod notices;
+mod old_clients;
 mod optional_parts;
 mod owner;
 mod quality;
