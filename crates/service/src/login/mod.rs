@@ -44,7 +44,7 @@ use name_lookup::FoundAccount;
 pub use name_lookup::NameLookup;
 use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
-use password::{PasswordError, Passwords, WaitingClient};
+use password::{PasswordError, Passwords, WaitingClient, is_ambiguous_match};
 pub(crate) use password_cache::PasswordCache;
 use throttle::{
     AttemptOutcome, LoginThrottle, ThrottleKey, ThrottleOptions, Throttled, ThrottledName,
@@ -609,7 +609,7 @@ impl Logins {
             }
             self.verified.remember(digest);
         }
-        if self.passwords.can_upgrade(&found.credentials) {
+        if self.passwords.can_upgrade(&found.credentials) && !is_ambiguous_match(hash, &password) {
             self.upgrades.begin(self.outdated(found, password));
         }
         Ok(Some(MatchedCredential::Own))

@@ -196,3 +196,19 @@ async fn a_hash_that_needs_more_memory_than_is_free_gives_a_warning_and_a_tempor
         assert!(matches!(refused, Err(LoginFailure::Fault(_))), "{hash}");
     }
 }
+
+#[tokio::test]
+async fn a_typo_that_the_hash_of_james_cannot_see_does_not_replace_the_password() {
+    let node = TestNode::build().await;
+    import(
+        &node,
+        ERIN,
+        "{JAMES}SHA-1/plain$YW5u$5R03V0w7qObk7aV9TrPjYux9rOU=",
+    )
+    .await;
+
+    for password in ["5 ? a day", "5 \u{20bd} a day", "5 \u{20ac} a day"] {
+        log_in(&node, ERIN, password).await.expect(password);
+        node.logins.finish_upgrades().await;
+    }
+}

@@ -138,6 +138,14 @@ impl JamesHash {
         }
     }
 
+    /// Whether other passwords have the same hash as this one, since James hashes `?` in place of
+    /// each letter outside of Latin-1.
+    pub(super) fn is_ambiguous_for(&self, password: &str) -> bool {
+        let is_of_latin_1 =
+            matches!(self.function, HashFunction::Digest(_)) && !self.is_hexadecimal;
+        is_of_latin_1 && self.encode(password).contains(&b'?')
+    }
+
     /// The bytes that James hashes for a text. Java writes `?` for what Latin-1 does not have.
     fn encode(&self, text: &str) -> Vec<u8> {
         if self.is_hexadecimal {

@@ -375,6 +375,15 @@ fn keys(password: &Secret, begin: &ScramParameters) -> String {
     ScramKeys::derive(password, &begin.salt, begin.iterations).to_string()
 }
 
+/// Whether a password that matches a stored hash may still be mistyped. It must not replace that
+/// hash, or the right one would be refused from then on.
+pub(crate) fn is_ambiguous_match(stored: &str, password: &Secret) -> bool {
+    match Hash::stored(stored) {
+        Ok(Hash::James(hash)) => hash.is_ambiguous_for(password.expose()),
+        _ => false,
+    }
+}
+
 /// The scheme of a password hash from another server; an error if it cannot be verified here.
 pub fn imported_scheme(hash: &str) -> Result<&'static str, HashError> {
     if ldap_entry_id(hash).is_some() {
