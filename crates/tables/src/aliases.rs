@@ -19,6 +19,8 @@ pub struct AliasTable {
     pub lines: Vec<Line<Alias>>,
     /// The headings of the columns that have no meaning here.
     pub ignored_columns: Vec<String>,
+    /// Whether these are the mappings of Apache James.
+    pub is_of_james: bool,
 }
 
 /// An address with the addresses that get its mail.
@@ -66,6 +68,7 @@ impl AliasTable {
             return Self {
                 lines: joined(mappings.lines()).into_iter().map(needed).collect(),
                 ignored_columns: mappings.ignored_columns(),
+                is_of_james: true,
             };
         }
 
@@ -153,6 +156,7 @@ fn of_table(
     AliasTable {
         lines: joined(lines).into_iter().map(needed).collect(),
         ignored_columns: headings.others(table, &columns.status.with(&used)),
+        is_of_james: false,
     }
 }
 
@@ -201,6 +205,7 @@ fn of_file(text: &str, domain: Option<&str>) -> AliasTable {
     AliasTable {
         lines: lines.map(needed).collect(),
         ignored_columns: Vec::new(),
+        is_of_james: false,
     }
 }
 

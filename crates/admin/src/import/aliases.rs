@@ -1,5 +1,7 @@
 //! Asks the server what each line of an alias table becomes, and then makes these changes.
 
+use std::collections::HashMap;
+
 use axum::Json;
 use cassmail_tables::AliasTable;
 
@@ -9,10 +11,34 @@ use crate::api::import_checks::{AliasEntry, AliasVerdictInfo, ImportAction, OF_A
 use crate::api::{List, accounts, aliases, domains};
 use crate::client::{Client, ClientError};
 
+const HELD_WILDCARD: &str =
+    "not created yet, since it could get the mail of rejected lines; fix or remove those first";
+
 /// An entry with its place in the file.
 struct AliasLine {
     number: usize,
     entry: AliasEntry,
+}
+
+impl AliasLine {
+    /// The domain of its address, in lower case.
+    fn domain(&self) -> String {
+        self.entry
+            .address
+            .rsplit('@')
+            .next()
+            .unwrap_or_default()
+            .to_lowercase()
+    }
+
+    fn is_alias_of_domain(&self) -> bool {
+        self.entry.address.starts_with('@')
+            && self
+                .entry
+                .targets
+                .iter()
+                .any(|target| target.starts_with('@'))
+    }
 }
 
 /// Creates the aliases of all correct lines, and names the other lines.
@@ -22,9 +48,29 @@ pub(super) async fn import(
     is_check: bool,
     report: &mut ImportReport,
 ) -> Result<(), ImportError> {
-    let lines = read_lines(table, report);
+    let is_of_james = table.is_of_james;
+    let mut lines = read_lines(table, report);
+    reject_domains_with_exceptions(&mut lines, report);
+
     let verdicts = check(client, &lines).await.map_err(ImportError::Check)?;
+    // For other tables, released versions create the wildcards despite rejected lines.
+    let holds_wildcards = is_of_james
+        && (!report.rejected.is_empty()
+            || verdicts
+                .iter()
+                .any(|verdict| verdict.action == ImportAction::Reject));
+
     for (AliasLine { number, entry }, verdict) in lines.into_iter().zip(verdicts) {
+        if holds_wildcards
+            && matches!(
+                verdict.action,
+                ImportAction::SetCatchAll | ImportAction::AddDomain
+            )
+        {
+            report.reject(number, HELD_WILDCARD);
+            continue;
+        }
+
         let applied = if is_check {
             Ok(())
         } else {
@@ -64,14 +110,33 @@ fn read_lines(table: AliasTable, report: &mut ImportReport) -> Vec<AliasLine> {
         };
         lines.push(AliasLine { number, entry });
     }
-    lines.sort_by_key(|line| {
-        !line
-            .entry
-            .targets
-            .iter()
-            .any(|target| target.starts_with('@'))
-    });
+    lines.sort_by_key(|line| !line.is_alias_of_domain());
     lines
+}
+
+/// Rejects the alias of a domain in which an address has a line of its own. That line wins on the
+/// old server. Here it cannot exist, so its mail would go to another person.
+fn reject_domains_with_exceptions(lines: &mut Vec<AliasLine>, report: &mut ImportReport) {
+    let exceptions: HashMap<_, _> = lines
+        .iter()
+        .filter(|line| !line.entry.address.starts_with('@'))
+        .map(|line| (line.domain(), line.number))
+        .collect();
+
+    lines.retain(|line| {
+        let Some(exception) = exceptions
+            .get(&line.domain())
+            .filter(|_| line.is_alias_of_domain())
+        else {
+            return true;
+        };
+        let reason = format!(
+            "an alias of a domain can have no exception such as line {exception}; remove that \
+             line, or add the domain and write a line for each of its addresses"
+        );
+        report.reject(line.number, reason);
+        false
+    });
 }
 
 /// The verdict of the server for each line.

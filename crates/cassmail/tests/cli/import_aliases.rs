@@ -9,6 +9,7 @@ on_each_way!(
     an_alias_that_leads_nowhere_does_not_hide_the_postmaster
     accounts_that_keep_a_copy_and_aliases_of_domains_are_imported
     a_forward_of_james_needs_its_account_and_may_keep_no_copy
+    no_wildcard_gets_the_mail_of_a_rejected_mapping
 );
 
 fn aliases_of_postfix_and_postfixadmin_are_imported(target: CommandTarget) {
@@ -160,4 +161,19 @@ fn a_forward_of_james_needs_its_account_and_may_keep_no_copy(target: CommandTarg
 
     let remarks = checked_import(&server, "alias", table).stderr;
     assert!(remarks.contains("1 already there"), "{remarks}");
+}
+
+fn no_wildcard_gets_the_mail_of_a_rejected_mapping(target: CommandTarget) {
+    let server = target.furnished();
+    for table in [
+        "@old.example @here.example\nbob@old.example boss\n",
+        "user,domain,mapping\n*,old.example,domain:here.example\nbob,old.example,error:gone\n",
+        "user,domain,mapping\n*,here.example,bob\nboss,here.example,forward:ann\n",
+    ] {
+        let remarks = checked_import(&server, "alias", table).stderr;
+        assert!(
+            remarks.contains("0 aliases created, 2 lines rejected"),
+            "{remarks}"
+        );
+    }
 }
