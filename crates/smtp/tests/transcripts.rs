@@ -245,6 +245,7 @@ fn set(options: &mut Options, setting: &str) -> Result<(), String> {
         "auth" if value == "tls" => options.auth = AuthOffer::UnderTls,
         "bare-lf" if value == "convert" => options.bare_lf = BareLf::Convert,
         "bare-lf" if value == "refuse" => options.bare_lf = BareLf::Refuse,
+        "converts-after-login" => options.converts_after_login = true,
         "size" => limits.message_octets = u64::from(number()?),
         "overrun" => limits.overrun_octets = u64::from(number()?),
         "recipients" => limits.recipients = value.parse().map_err(|_| "recipients")?,

@@ -510,6 +510,7 @@ fn mx_options(
     let mut options = cassmail_smtp::server::Options::mx(hostname.clone());
     if settings.smtp.login_on_mx && tls.offered_by(listener) == TlsAvailability::Yes {
         options.auth = AuthOffer::UnderTls;
+        options.converts_after_login = listener.bare_newline.is_none();
     }
 
     if tls == TlsAvailability::Yes {

@@ -23,6 +23,8 @@ pub struct Options {
     pub sasl: Offer,
     /// What happens to a bare LF in a message.
     pub bare_lf: BareLf,
+    /// Whether a bare LF is converted after a login, whatever `bare_lf` says.
+    pub converts_after_login: bool,
     /// The limits of the session.
     pub limits: Limits,
 }
@@ -38,6 +40,7 @@ impl Options {
             submission_ports: Vec::new(),
             sasl: Offer::default(),
             bare_lf: BareLf::Refuse,
+            converts_after_login: false,
             limits: Limits::default(),
         }
     }

@@ -7,7 +7,7 @@
 //! In LMTP, the end has a reply for each accepted recipient (RFC 2033 4.2), and DATA has only one.
 
 use cassmail_mail::{RejectReason, Stored};
-use cassmail_wire::Unstuffer;
+use cassmail_wire::{BareLf, Unstuffer};
 
 use super::super::limits::Role;
 use super::super::question::{BeginRefusal, CommitRefusal, Committed, Hop, Question};
@@ -105,10 +105,15 @@ pub(super) fn answered(
     if let Err(refusal) = answer {
         return Turn::new(State::Open(transaction), begin_refused(refusal).into());
     }
+
+    let bare_lf = match context.facts.user {
+        Some(_) if context.options.converts_after_login => BareLf::Convert,
+        _ => context.options.bare_lf,
+    };
     let text = Text {
         replies: replies(&transaction, context),
         hello: transaction.hello,
-        body: Body::new(Unstuffer::new(context.options.bare_lf)),
+        body: Body::new(Unstuffer::new(bare_lf)),
         ended: false,
     };
     Turn::new(State::Text(text), Reply::begin_text().into())
