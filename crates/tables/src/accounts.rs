@@ -115,6 +115,7 @@ impl<'a> AccountTable<'a> {
         let table = Table::of(text);
         if let Some((headings, [name, digest, algorithm])) =
             Headings::find_layout(&table, &JAMES_USERS)
+            && headings.columns(ADDRESS).all(|column| column == name)
         {
             let columns = Columns {
                 password: Some(digest),

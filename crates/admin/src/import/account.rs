@@ -100,7 +100,10 @@ impl ImportedAccount {
 
     fn apply_status(&mut self, status: EntryStatus) {
         match status {
-            EntryStatus::Disabled => self.is_disabled = true,
+            EntryStatus::Disabled => {
+                self.is_disabled = true;
+                self.notes.push("disabled because of its status");
+            }
             EntryStatus::Locked => {
                 self.logins_disabled = true;
                 self.notes.push(LOGINS_OFF_NOTE);
@@ -176,6 +179,15 @@ impl<'a> RowRules<'a> {
                 _ => "the ! or * is taken as a part of the password, so the account is not locked",
             });
         }
+        if row.james_algorithm.is_some() && !self.options.awaits_import {
+            notes.push(
+                "warning: without --await-import, no login fetches this mailbox from James; an \
+                 account that exists has to be removed and imported again",
+            );
+        }
+
+        let has_hash_of_james =
+            row.james_algorithm.is_some() && matches!(found, PasswordValue::Hash(..));
         let mut account = ImportedAccount {
             line,
             address,
@@ -185,7 +197,7 @@ impl<'a> RowRules<'a> {
             quota_messages: None,
             password: found.into(),
             notes,
-            may_be_headings: row.may_be_headings,
+            may_be_headings: row.may_be_headings && !has_hash_of_james,
         };
         account.apply_status(row.status);
         if let Some(fields) = &row.passwd {
@@ -248,7 +260,8 @@ impl<'a> RowRules<'a> {
         }
         if self.may_have_escapes && password.contains("\\\\") {
             return Some(
-                "warning: the password keeps both backslashes; mysql without --raw writes one as two",
+                "warning: the password keeps both backslashes; mysql without --raw writes one \
+                 as two",
             );
         }
         self.has_hashes.then_some(

@@ -43,10 +43,12 @@ async fn form(user: PageUser, Path(kind): Path<ImportKind>, list: ListQuery) -> 
     let (back, page, _) = frame(kind, &domain);
     let hint = match kind {
         ImportKind::Accounts => {
-            "CSV with the columns address and password, or a passwd file of Dovecot"
+            "CSV with the columns address and password, a passwd file of Dovecot, or the users of \
+             Apache James"
         }
         ImportKind::Aliases => {
-            "CSV with the columns address and targets, or an alias file of Postfix"
+            "CSV with the columns address and targets, an alias file of Postfix, or the mappings \
+             of Apache James"
         }
     };
     let mut form = user

@@ -336,6 +336,12 @@ async fn print_changed_password(client: &Client, address: &str) {
         ));
     }
     let account = call(client, &accounts::SHOW, [address], &()).await;
+    if account.as_ref().is_ok_and(|account| account.awaits_import) {
+        print::remark(
+            "the mailbox awaits its import; if a login is to fetch it, set this password on the \
+             old server, too",
+        );
+    }
     if let Some(forward) = account.ok().as_deref().and_then(forward::described) {
         print::remark(format!(
             "{address} still {forward}; to end that: cassmail account forward {address} --remove"
