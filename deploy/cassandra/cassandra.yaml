@@ -1,6 +1,9 @@
 
 # The settings for cassmail. Append them to the cassandra.yaml of each node: of two equal keys, the
-# later one counts.
+# later one counts. Cassandra 4.1 does not start with the lines that are marked "since 5.0".
+#
+# They apply to all keyspaces, and some would stop Apache James. If cassmail is not alone, read
+# "Share a cluster with other applications" in docs/manual/cassandra.md instead.
 #
 # Leave these as shipped:
 # * request timeouts: cassmail waits a little longer than Cassandra, to learn each outcome
@@ -37,15 +40,15 @@ default_keyspace_rf: 3
 minimum_replication_factor_fail_threshold: 3
 
 # Guardrails against accidents.
-simplestrategy_enabled: false
+simplestrategy_enabled: false  # since 5.0
 allow_filtering_enabled: false
 page_size_fail_threshold: 5000
 partition_keys_in_select_fail_threshold: 50
 in_select_cartesian_product_fail_threshold: 50
-column_value_size_fail_threshold: 1MiB
+column_value_size_fail_threshold: 1MiB  # since 5.0
 write_consistency_levels_disallowed: [ANY, ONE, LOCAL_ONE]
 # Refuses writes from a clock that is more than a day ahead, except in batches.
-maximum_timestamp_fail_threshold: 1d
+maximum_timestamp_fail_threshold: 1d  # since 5.0
 
 # When the disk of any node passes this, cassmail defers new mail (452).
 data_disk_usage_percentage_warn_threshold: 80
@@ -55,7 +58,7 @@ data_disk_usage_percentage_warn_threshold: 80
 
 # With the shipped CASSANDRA_4, no data can expire after 19 January 2038, which matters if you keep
 # the audit log for many years. Only for new clusters:
-# storage_compatibility_mode: NONE
+# storage_compatibility_mode: NONE  # since 5.0
 
 # Prevents the start of a node that was down for longer than tombstones are kept, since it would
 # bring back removed mail. The excluded tables keep tombstones for one to three days, and hold no
