@@ -9,6 +9,7 @@ use super::layout::Layout;
 use super::process::Process;
 use super::settings::{Encryption, Jit, Settings, Sync};
 use super::shaper::Shape;
+use super::version::Version;
 use super::{cql, keeper};
 
 const NOTES: &str = "\
@@ -34,8 +35,12 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, PartialEq, Eq, Subcommand)]
 pub(super) enum Verb {
-    /// Download Cassandra 5.0 with Maven; start does this, too.
-    Install,
+    /// Download Cassandra with Maven; start does this, too.
+    Install {
+        /// The version of Cassandra: 4.1, 5.0, or a release such as 6.0-alpha2.
+        #[arg(long, default_value_t, value_parser = Version::parse)]
+        version: Version,
+    },
     /// Start a cluster; data of an earlier start are kept.
     Start(StartOptions),
     /// End the nodes, and keep the data.
@@ -55,7 +60,12 @@ pub(super) enum Verb {
     /// Send SIGCONT to nodes.
     Resume { nodes: String },
     /// Start nodes again, and wait for them.
-    Up { nodes: String },
+    Up {
+        nodes: String,
+        /// Upgrade these nodes, and all that start later, to this version of Cassandra.
+        #[arg(long, value_parser = Version::parse)]
+        version: Option<Version>,
+    },
     /// Remove all data of a node, and replace it by a new one.
     Replace { node: String },
     /// Add a node to a cluster 1xN, and wait; in dc2 it has no replicas yet.
@@ -114,6 +124,9 @@ pub(super) struct StartOptions {
     /// 1x1 to 1x6, or 2x1 to 2x3.
     #[arg(value_parser = Layout::parse)]
     layout: Layout,
+    /// The version of Cassandra: 4.1, 5.0, or a release such as 6.0-alpha2.
+    #[arg(long, default_value_t, value_parser = Version::parse)]
+    pub(super) version: Version,
     /// Start 1x1 with the settings that Cassandra ships.
     #[arg(long, conflicts_with = "sync")]
     stock: bool,
@@ -147,6 +160,7 @@ impl StartOptions {
     pub(super) fn settings(&self) -> Settings {
         Settings {
             layout: self.layout,
+            version: self.version.clone(),
             is_stock: self.stock,
             sync: if self.stock {
                 Sync::Periodic

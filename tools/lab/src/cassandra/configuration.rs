@@ -113,7 +113,7 @@ fn yaml(start: &NodeStart<'_>) -> Result<String> {
     for line in &start.settings.yaml {
         let _ = writeln!(text, "{line}");
     }
-    Ok(text)
+    Ok(start.settings.version.known_settings(&text))
 }
 
 /// The lines for this kind of sync, unless the manual has them already.

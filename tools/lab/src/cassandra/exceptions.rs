@@ -95,7 +95,7 @@ pub(super) fn exceptions(start: &NodeStart<'_>) -> Result<Vec<Exception>> {
     if start.settings.layout == Layout::SINGLE {
         all.push(Exception {
             reason: "tests that turn the clock by days run on one node, in its future",
-            yaml: lines(&["maximum_timestamp_fail_threshold:"]),
+            yaml: lines(&["maximum_timestamp_fail_threshold: # since 5.0"]),
             java: Vec::new(),
         });
     }

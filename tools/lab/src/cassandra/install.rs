@@ -13,10 +13,11 @@ use super::cql::Connection;
 use super::deadline::Stopwatch;
 use super::java;
 use super::layout::{Layout, Net};
-use super::place::{Place, VERSION};
+use super::place::Place;
 use super::process::Process;
 use super::ready;
 use super::settings::{Jit, Settings};
+use super::version::Version;
 
 /// The addresses of the node that runs to create the class archive.
 const TRAINING_NET: Net = Net(254);
@@ -37,28 +38,30 @@ const EXERCISE: [&str; 4] = [
 ];
 
 /// Installs what is missing. Several checkouts may share the folder: one installs, the others wait.
-pub(super) fn ensure(place: &Place) -> Result<()> {
-    java::find()?;
-    fs::create_dir_all(&place.home)?;
-    let lock = File::create(place.home.join("lock"))?;
+pub(super) fn ensure(version: &Version) -> Result<()> {
+    fs::create_dir_all(version.home())?;
+    let lock = File::create(version.home().join("lock"))?;
     lock.lock()?;
-    if !place.jars().exists() {
+
+    java::ensure(version)?;
+    if !version.jars().exists() {
         java::find_maven()?;
-        fetch(place)?;
+        fetch(version)?;
     }
-    if !place.class_archive().exists() {
-        train()?;
+    // Java 11 cannot archive the classes of a run.
+    if !version.is_4_1() && !version.class_archive().exists() {
+        train(version)?;
     }
     Ok(())
 }
 
 /// Downloads the jars with Maven. The folder gets its final name only when it is complete.
-fn fetch(place: &Place) -> Result<()> {
+fn fetch(version: &Version) -> Result<()> {
     let watch = Stopwatch::start();
-    let staging = place.home.join("lib.new");
+    let staging = version.home().join("lib.new");
     drop(fs::remove_dir_all(&staging));
-    let pom = place.home.join("pom.xml");
-    fs::write(&pom, project())?;
+    let pom = version.home().join("pom.xml");
+    fs::write(&pom, project(version))?;
     let pom = pom.display().to_string();
     let output = format!("-DoutputDirectory={}", staging.display());
     let copy = "dependency:copy-dependencies";
@@ -73,16 +76,16 @@ fn fetch(place: &Place) -> Result<()> {
     ];
     run_command(command("mvn", &maven)).context("the jars could not be fetched")?;
     let count = remove_foreign(&staging)?;
-    fs::rename(&staging, place.jars())?;
+    fs::rename(&staging, version.jars())?;
     say(&format!(
-        "Cassandra {VERSION}: {count} jars, {}",
+        "Cassandra {version}: {count} jars, {}",
         watch.shown()
     ));
     Ok(())
 }
 
 /// A Maven project that has only dependencies.
-fn project() -> String {
+fn project(version: &Version) -> String {
     format!(
         "<project xmlns=\"http://maven.apache.org/POM/4.0.0\">
   <modelVersion>4.0.0</modelVersion>
@@ -94,7 +97,7 @@ fn project() -> String {
     <dependency>
       <groupId>org.apache.cassandra</groupId>
       <artifactId>cassandra-all</artifactId>
-      <version>{VERSION}</version>
+      <version>{version}</version>
     </dependency>
   </dependencies>
 </project>
@@ -119,12 +122,13 @@ fn remove_foreign(folder: &Path) -> Result<usize> {
 }
 
 /// Runs one node briefly, and saves the classes that it loaded.
-fn train() -> Result<()> {
+fn train(version: &Version) -> Result<()> {
     let watch = Stopwatch::start();
     let place = Place::of(TRAINING_NET);
-    let staging = place.home.join("classes.jsa.new");
+    let staging = version.home().join("classes.jsa.new");
     cluster::wipe(&place)?;
     let mut settings = Settings::new(Layout::SINGLE);
+    settings.version = version.clone();
     settings.jit = Jit::Full;
     settings.jvm = vec![format!("-XX:ArchiveClassesAtExit={}", staging.display())];
     settings.jvm.extend(java::QUIET_ARCHIVE.map(str::to_owned));
@@ -137,7 +141,7 @@ fn train() -> Result<()> {
         let log = place.node(1).log();
         bail!("java made no archive of classes:\n{}", tail(&log));
     }
-    fs::rename(&staging, place.class_archive())?;
+    fs::rename(&staging, version.class_archive())?;
     cluster::wipe(&place)?;
     say(&format!("archive of classes, {}", watch.shown()));
     Ok(())

@@ -5,16 +5,33 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
+use xtask::command::{command, run as run_command};
 use xtask::setup::is_there;
 
+use super::cluster::Cluster;
 use super::configuration::{JoinMode, NodeStart};
 use super::deployed;
 use super::exceptions::exceptions;
 use super::place::Place;
 use super::settings::Jit;
+use super::version::Version;
 
-/// Java releases that Cassandra 5.0 supports. Later ones have no security manager, which it sets.
-const RELEASES: [&str; 2] = ["17", "11"];
+/// The Java releases that a version of Cassandra supports, and how to get one.
+struct JavaRequirement {
+    releases: &'static [&'static str],
+    remedy: &'static str,
+}
+
+/// For Cassandra 5.0 and later. Later releases of Java have no security manager, which it sets.
+const JAVA_17: JavaRequirement = JavaRequirement {
+    releases: &["17", "11"],
+    remedy: "Cassandra needs Java 17: apt-get install openjdk-17-jre-headless, or set JAVA_HOME",
+};
+
+const JAVA_11: JavaRequirement = JavaRequirement {
+    releases: &["11"],
+    remedy: "Cassandra 4.1 needs Java 11: set JAVA_HOME, or install micromamba to have it fetched",
+};
 
 /// A required program is not installed, so nothing was tried.
 #[derive(Debug)]
@@ -70,21 +87,44 @@ const USUAL_OPTIONS: [&str; 7] = [
     "-XX:+PerfDisableSharedMem",
 ];
 
-/// Finds the JVM.
+/// Checks that there is a JVM for this version. Debian 12 has no Java 11 for Cassandra 4.1, so
+/// micromamba installs it if it is missing.
+pub(super) fn ensure(version: &Version) -> Result<()> {
+    if version.is_4_1() && find(version).is_err() && is_there("command -v micromamba") {
+        let mut create = command("micromamba", &["create", "--yes", "--quiet"]);
+        create.args([
+            "--override-channels",
+            "--channel",
+            "conda-forge",
+            "openjdk=11",
+        ]);
+        create.arg("--prefix").arg(own_java_home(version));
+        run_command(create).context("Java 11 could not be installed")?;
+    }
+    find(version).map(drop)
+}
+
+fn own_java_home(version: &Version) -> PathBuf {
+    version.home().join("java")
+}
+
+/// Finds a JVM that this version supports.
 ///
 /// # Errors
 /// `MissingProgram`, with the remedy, if no suitable one is installed.
-pub(super) fn find() -> Result<PathBuf> {
-    let home = std::env::var_os("JAVA_HOME").map(|home| PathBuf::from(home).join("bin/java"));
-    let candidates = home.into_iter().chain([PathBuf::from("java")]);
-    let fits = |java: &PathBuf| release(java).is_some_and(|found| RELEASES.contains(&&*found));
-    let found = candidates.into_iter().find(fits);
-    found.ok_or_else(|| {
-        MissingProgram(
-            "Cassandra needs Java 17: apt-get install openjdk-17-jre-headless, or set JAVA_HOME",
-        )
-        .into()
-    })
+fn find(version: &Version) -> Result<PathBuf> {
+    let requirement = if version.is_4_1() { JAVA_11 } else { JAVA_17 };
+    let fits =
+        |java: &PathBuf| release(java).is_some_and(|found| requirement.releases.contains(&&*found));
+
+    let java_home = std::env::var_os("JAVA_HOME").map(PathBuf::from);
+    let homes = [own_java_home(version)].into_iter().chain(java_home);
+    let mut candidates = homes
+        .map(|home| home.join("bin/java"))
+        .chain([PathBuf::from("java")]);
+    candidates
+        .find(fits)
+        .ok_or_else(|| MissingProgram(requirement.remedy).into())
 }
 
 /// Checks that Maven is installed, which downloads the jars.
@@ -110,13 +150,14 @@ fn release_in(text: &str) -> Option<String> {
 /// The command that runs a node in its folder.
 pub(super) fn node(start: &NodeStart<'_>) -> Result<Command> {
     let NodeStart { place, node, .. } = *start;
-    let mut java = Command::new(find()?);
+    let version = &start.settings.version;
+    let mut java = Command::new(find(version)?);
     java.args(USUAL_OPTIONS);
     java.args(deployed::java().filter(|_| !start.settings.is_stock));
     for exception in exceptions(start)? {
         java.args(exception.java);
     }
-    java.args(files(place, node)).args(classes(place));
+    java.args(files(place, node)).args(classes(version));
     if start.settings.jit == Jit::C1 {
         java.arg("-XX:TieredStopAtLevel=1");
     }
@@ -125,41 +166,43 @@ pub(super) fn node(start: &NodeStart<'_>) -> Result<Command> {
         java.arg(format!("-Dcassandra.replace_address_first_boot={old}"));
     }
     java.args(&start.settings.jvm).args(reached());
-    java.args(["-cp", &class_path(place)?])
+    java.args(["-cp", &class_path(version)?])
         .arg("org.apache.cassandra.service.CassandraDaemon")
         .current_dir(place.node(node).path());
     Ok(java)
 }
 
 /// Runs nodetool for one node, and shows what it prints.
-pub(super) fn run_nodetool(place: &Place, node: usize, words: &[String]) -> Result<()> {
-    let status = nodetool(place, node, words)?.status();
+pub(super) fn run_nodetool(cluster: &Cluster, node: usize, words: &[String]) -> Result<()> {
+    let status = nodetool(cluster, node, words)?.status();
     let status = status.context("failed to start java")?;
     ensure!(status.success(), "nodetool ended with {status}");
     Ok(())
 }
 
 /// The nodetool command for one node.
-pub(super) fn nodetool(place: &Place, node: usize, words: &[String]) -> Result<Command> {
-    let mut java = tool(place, node, "NodeTool")?;
-    let port = place.net.jmx_port(node).to_string();
+pub(super) fn nodetool(cluster: &Cluster, node: usize, words: &[String]) -> Result<Command> {
+    let mut java = tool(cluster, node, "NodeTool")?;
+    let port = cluster.place.net.jmx_port(node).to_string();
     java.args(["-h", "127.0.0.1", "-p", &port]).args(words);
     Ok(java)
 }
 
 /// Runs sstableloader, and shows what it prints.
-pub(super) fn run_loader(place: &Place, words: &[String]) -> Result<()> {
-    let status = tool(place, 1, "BulkLoader")?.args(words).status();
+pub(super) fn run_loader(cluster: &Cluster, words: &[String]) -> Result<()> {
+    let status = tool(cluster, 1, "BulkLoader")?.args(words).status();
     let status = status.context("failed to start java")?;
     ensure!(status.success(), "sstableloader ended with {status}");
     Ok(())
 }
 
 /// A tool of Cassandra, with the files of one node.
-fn tool(place: &Place, node: usize, class: &str) -> Result<Command> {
+fn tool(cluster: &Cluster, node: usize, class: &str) -> Result<Command> {
+    let place = &cluster.place;
+    let version = &cluster.settings.version;
     let folder = place.node(node);
     let at = folder.path().display();
-    let mut java = Command::new(find()?);
+    let mut java = Command::new(find(version)?);
     java.args(["-Xmx128m", "-XX:TieredStopAtLevel=1"])
         .args(["-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto"])
         .args([
@@ -171,8 +214,8 @@ fn tool(place: &Place, node: usize, class: &str) -> Result<Command> {
         // nodetool writes a history of commands to the home folder of its user.
         .arg(format!("-Duser.home={at}/tmp"))
         .args(reached())
-        .args(classes(place))
-        .args(["-cp", &class_path(place)?])
+        .args(classes(version))
+        .args(["-cp", &class_path(version)?])
         .arg(format!("org.apache.cassandra.tools.{class}"))
         .stdin(Stdio::null());
     Ok(java)
@@ -191,8 +234,8 @@ fn files(place: &Place, node: usize) -> [String; 3] {
 }
 
 /// Options for the class archive, if there is one. The JVM ignores it silently if it does not fit.
-fn classes(place: &Place) -> Vec<String> {
-    let archive = place.class_archive();
+fn classes(version: &Version) -> Vec<String> {
+    let archive = version.class_archive();
     if !archive.exists() {
         return Vec::new();
     }
@@ -212,8 +255,8 @@ fn reached() -> impl Iterator<Item = String> {
 
 /// All jars, always in the same order, since a class archive fits only one order. The folder
 /// contains only jars.
-fn class_path(place: &Place) -> Result<String> {
-    let jars = place.jars();
+fn class_path(version: &Version) -> Result<String> {
+    let jars = version.jars();
     let entries = std::fs::read_dir(&jars);
     let entries = entries.with_context(|| format!("no jars in {}", jars.display()))?;
     let paths = entries.map(|entry| Ok(entry?.path().display().to_string()));

@@ -30,6 +30,7 @@ mod selftest;
 mod settings;
 mod shaper;
 mod status;
+mod version;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -72,10 +73,10 @@ pub(crate) fn execute(arguments: Arguments) -> Result<()> {
     match arguments.verb {
         Verb::Keep { layout, owner } => keeper::keep(&place, layout, owner),
         Verb::Selftest { layouts } => selftest::run(&layouts),
-        Verb::Install => install::ensure(&place),
+        Verb::Install { version } => install::ensure(&version),
         Verb::Status { json } => show(&place, OutputFormat::of(json)),
         Verb::Nodetool { node, words } => nodetool(&place, &node, &words),
-        Verb::Sstableloader { words } => java::run_loader(&place, &words),
+        Verb::Sstableloader { words } => java::run_loader(&Cluster::open(place)?, &words),
         Verb::Cql {
             node,
             level,
@@ -163,7 +164,15 @@ fn change_nodes(cluster: &mut Cluster, verb: &Verb) -> Result<()> {
         Verb::Kill { nodes } => cluster.kill(&select(nodes)?),
         Verb::Pause { nodes } => cluster.signal(&select(nodes)?, Signal::STOP),
         Verb::Resume { nodes } => cluster.signal(&select(nodes)?, Signal::CONT),
-        Verb::Up { nodes } => cluster.up(&select(nodes)?),
+        Verb::Up { nodes, version } => {
+            let nodes = select(nodes)?;
+            if let Some(version) = version {
+                install::ensure(version)?;
+                cluster.settings.version = version.clone();
+                cluster.save()?;
+            }
+            cluster.up(&nodes)
+        }
         Verb::Replace { node } => cluster.replace(layout.select_one(node)?),
         Verb::Add { center } => resize::add(cluster, if center == "dc1" { 1 } else { 2 }),
         Verb::Decommission { node } => resize::decommission(cluster, layout.select_one(node)?),
@@ -177,7 +186,7 @@ fn change_nodes(cluster: &mut Cluster, verb: &Verb) -> Result<()> {
 
 fn start(place: &Place, options: &StartOptions) -> Result<()> {
     let format = OutputFormat::of(options.json);
-    install::ensure(place)?;
+    install::ensure(&options.version)?;
     let watch = Stopwatch::start();
     let cluster = Cluster::create(place.clone(), options.settings(), options.owner)?;
     cluster.start()?;
@@ -200,7 +209,7 @@ fn show(place: &Place, format: OutputFormat) -> Result<()> {
 fn nodetool(place: &Place, node: &str, words: &[String]) -> Result<()> {
     let cluster = Cluster::open(place.clone())?;
     let node = cluster.settings.layout.select_one(node)?;
-    java::run_nodetool(place, node, words)
+    java::run_nodetool(&cluster, node, words)
 }
 
 /// Runs statements one after the other, until one fails.

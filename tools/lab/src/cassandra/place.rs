@@ -6,40 +6,32 @@ use xtask::command::root;
 
 use super::layout::Net;
 
-/// The Cassandra release. Its jars are in a folder with this name, so that several releases can be
-/// installed.
-pub(super) const VERSION: &str = "5.0.9";
-
 /// The variable that names another folder for the jars, so that several checkouts can share them.
 const HOME: &str = "CASSANDRA_HOME";
 
-/// The folders of one cluster and of the jars that it runs from.
+/// The folder in which each version of Cassandra has a folder of its own.
+pub(super) fn installations() -> PathBuf {
+    std::env::var_os(HOME).map_or_else(target, PathBuf::from)
+}
+
+fn target() -> PathBuf {
+    root().join("target").join("cassandra")
+}
+
+/// The folders of one cluster.
 #[derive(Clone, Debug)]
 pub(super) struct Place {
     pub(super) net: Net,
-    pub(super) home: PathBuf,
     pub(super) cluster: PathBuf,
 }
 
 impl Place {
     /// The folders of a cluster in this checkout.
     pub(super) fn of(net: Net) -> Self {
-        let target = root().join("target").join("cassandra");
-        let home = std::env::var_os(HOME).map_or_else(|| target.clone(), PathBuf::from);
         Self {
             net,
-            home: home.join(VERSION),
-            cluster: target.join(format!("net-{}", net.0)),
+            cluster: target().join(format!("net-{}", net.0)),
         }
-    }
-
-    pub(super) fn jars(&self) -> PathBuf {
-        self.home.join("lib")
-    }
-
-    /// Preloaded classes for the JVM, which halve the time of a start.
-    pub(super) fn class_archive(&self) -> PathBuf {
-        self.home.join("classes.jsa")
     }
 
     pub(super) fn settings(&self) -> PathBuf {

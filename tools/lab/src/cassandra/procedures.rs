@@ -100,7 +100,7 @@ fn rows_of(cluster: &Cluster, node: usize) -> Result<usize> {
 
 fn nodetool(cluster: &Cluster, node: usize, words: &[&str]) -> Result<()> {
     let words: Vec<String> = words.iter().map(|&word| word.to_owned()).collect();
-    let output = java::nodetool(&cluster.place, node, &words)?.output()?;
+    let output = java::nodetool(cluster, node, &words)?.output()?;
     let said = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "nodetool {words:?}: {said}");
     Ok(())

@@ -60,7 +60,7 @@ fn wait_until_serving(cluster: &Cluster, node: usize) -> Result<()> {
 /// Lets a node hand its data over to the others; then ends it, and removes its files.
 pub(super) fn decommission(cluster: &mut Cluster, node: usize) -> Result<()> {
     check_ring_delay(cluster)?;
-    java::run_nodetool(&cluster.place, node, &["decommission".to_owned()])?;
+    java::run_nodetool(cluster, node, &["decommission".to_owned()])?;
     cluster.kill(&[node])?;
     cluster.settings.layout.remove(node);
     cluster.save()?;

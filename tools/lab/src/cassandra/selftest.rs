@@ -16,6 +16,7 @@ use super::layout::{Layout, Net};
 use super::place::Place;
 use super::process::Process;
 use super::settings::Settings;
+use super::version::Version;
 use super::{install, procedures, ready, status};
 
 /// Separate addresses, so that no other cluster is disturbed.
@@ -31,7 +32,7 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Runs all tests on each layout, and cleans up.
 pub(super) fn run(layouts: &[Layout]) -> Result<()> {
     let place = Place::of(NET);
-    install::ensure(&place)?;
+    install::ensure(&Version::default())?;
     let tried = try_all(&place, layouts);
     cluster::wipe(&place)?;
     tried

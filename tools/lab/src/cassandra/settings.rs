@@ -5,6 +5,7 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::{Value, json};
 
 use super::layout::Layout;
+use super::version::Version;
 
 /// When a write is acknowledged: before or after its commit log is on the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,8 @@ pub(super) enum Encryption {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Settings {
     pub(super) layout: Layout,
+    /// The version with which nodes start. Running nodes may have an earlier one.
+    pub(super) version: Version,
     /// Whether the node has none of the settings for cassmail, and so no logins.
     pub(super) is_stock: bool,
     pub(super) sync: Sync,
@@ -87,6 +90,7 @@ impl Settings {
     pub(super) fn new(layout: Layout) -> Self {
         Self {
             layout,
+            version: Version::default(),
             is_stock: false,
             sync: Sync::Batch,
             jit: Jit::C1,
@@ -102,6 +106,7 @@ impl Settings {
             "layout": self.layout.name(),
             "added": self.layout.additions(),
             "removed": self.layout.removals(),
+            "version": self.version.to_string(),
             "stock": self.is_stock,
             "sync": self.sync.name(),
             "jit": self.jit.name(),
@@ -130,8 +135,10 @@ impl Settings {
         for node in numbers(&value["removed"]) {
             layout.remove(layout.select_one(&node.to_string())?);
         }
+        let version = value["version"].as_str().map(Version::parse);
         Ok(Self {
             layout,
+            version: version.transpose()?.unwrap_or_default(),
             is_stock: value["stock"] == true,
             sync: Sync::parse(text("sync")?)?,
             jit: Jit::parse(text("jit")?)?,

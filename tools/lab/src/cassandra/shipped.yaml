@@ -1,10 +1,11 @@
 # The settings of the cassandra.yaml that comes with Cassandra 5.0, as an operator finds them before
-# the first change. Whatever is commented out there is left out here.
+# the first change. Whatever is commented out there is left out here. Cassandra 4.1 gets these
+# settings without the marked lines.
 cluster_name: 'Test Cluster'
 partitioner: org.apache.cassandra.dht.Murmur3Partitioner
 num_tokens: 16
 allocate_tokens_for_local_replication_factor: 3
-storage_compatibility_mode: CASSANDRA_4
+storage_compatibility_mode: CASSANDRA_4  # since 5.0
 seed_provider:
   - class_name: org.apache.cassandra.locator.SimpleSeedProvider
     parameters:
@@ -30,15 +31,15 @@ authenticator: AllowAllAuthenticator
 authorizer: AllowAllAuthorizer
 role_manager: CassandraRoleManager
 network_authorizer: AllowAllNetworkAuthorizer
-cidr_authorizer:
-  class_name: AllowAllCIDRAuthorizer
+cidr_authorizer:  # since 5.0
+  class_name: AllowAllCIDRAuthorizer  # since 5.0
 roles_validity: 2000ms
 permissions_validity: 2000ms
 credentials_validity: 2000ms
-crypto_provider:
-  - class_name: org.apache.cassandra.security.DefaultCryptoProvider
-    parameters:
-      - fail_on_missing_provider: "false"
+crypto_provider:  # since 5.0
+  - class_name: org.apache.cassandra.security.DefaultCryptoProvider  # since 5.0
+    parameters:  # since 5.0
+      - fail_on_missing_provider: "false"  # since 5.0
 server_encryption_options:
   internode_encryption: none
   legacy_ssl_storage_port_enabled: false
