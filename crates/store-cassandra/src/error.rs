@@ -263,6 +263,12 @@ pub enum OpenError {
         /// The latest version that this program knows.
         known: usize,
     },
+    /// The schema cannot be changed while Cassandra is being upgraded to or from 4.1.
+    #[error(
+        "only some Cassandra nodes have version 4.1, so the schema was not changed; finish the \
+         upgrade of Cassandra, then run this command again"
+    )]
+    MixedCassandraVersions,
     /// The own data center has no replicas, so nothing could be stored or read there.
     #[error(
         "keyspace {keyspace} has no replicas in data center {data_center}; correct \
@@ -297,8 +303,8 @@ pub enum OpenError {
     /// A node refuses to say whether it does, and this store has not served before.
     #[error(
         "Cassandra node {node} does not show whether it acknowledges mail before it is on disk; \
-         grant the permission: {grant} (Cassandra 5.0.5 or later), or accept the risk with \
-         store.cassandra.allow_periodic_commit_log"
+         grant the permission: {grant} (Cassandra 5.0.5 or later, or 4.1 from 4.1.9 on), or accept \
+         the risk with store.cassandra.allow_periodic_commit_log"
     )]
     HiddenCommitLog {
         /// Which node.

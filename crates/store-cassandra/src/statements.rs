@@ -628,6 +628,10 @@ pub(crate) mod node_queries {
     /// A node's version, schema version and clock.
     pub(crate) const NODE: &str =
         "SELECT release_version, schema_version, toUnixTimestamp(now()) FROM system.local";
+    /// The version of the asked node.
+    pub(crate) const OWN_VERSION: &str = "SELECT host_id, release_version FROM system.local";
+    /// The versions of the other nodes, as the asked node has last heard.
+    pub(crate) const PEER_VERSIONS: &str = "SELECT host_id, release_version FROM system.peers_v2";
     /// A node's settings, limits included; their names follow.
     pub(crate) const SETTINGS: &str = "SELECT name, value FROM system_views.settings WHERE name IN";
     /// What a node was started with; the names follow.

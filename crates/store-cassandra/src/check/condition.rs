@@ -36,7 +36,7 @@ pub struct ClusterCondition {
 pub struct NodeCondition {
     /// Bytes of the keyspace; each table is rounded up to MiB.
     pub keyspace_bytes: u64,
-    /// Bytes of all keyspaces and snapshots.
+    /// Bytes of all keyspaces and snapshots. Cassandra 4.1 does not show those of snapshots.
     pub used_bytes: u64,
     /// The setting `data_disk_usage_max_disk_size`.
     pub disk_bytes: Option<u64>,
@@ -106,7 +106,11 @@ async fn measure_node(
 ) -> Result<(String, NodeCondition), QueryError> {
     let clock = nodes::own(session, options, node).await?;
     let settings = settings::settings(session, node).await?;
-    let snapshots = query_node::<(i64,)>(session, node, node_queries::SNAPSHOTS).await?;
+    let snapshots = if clock.release().is_4_1() {
+        Vec::new()
+    } else {
+        query_node::<(i64,)>(session, node, node_queries::SNAPSHOTS).await?
+    };
     let tables = query_node::<(String, i64)>(session, node, node_queries::DISK_USAGE).await?;
 
     let bytes = |(_, mebibytes): &(String, i64)| u64::try_from(*mebibytes).unwrap_or(0) << 20;

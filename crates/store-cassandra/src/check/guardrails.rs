@@ -172,7 +172,9 @@ pub(super) fn findings(answers: &[&NodeAnswer]) -> Vec<Finding> {
         }
     }
     for advice in &ADVICE {
-        for (value, nodes) in by_value(answers, advice.setting) {
+        let mut capable_nodes = answers.to_vec();
+        capable_nodes.retain(|answer| answer.has_guardrail(advice.setting));
+        for (value, nodes) in by_value(&capable_nodes, advice.setting) {
             if !(advice.is_ok)(&value) {
                 let found = format!("{value} on {}", on(&nodes, answers.len()));
                 findings.push(Finding::warning(advice.setting, found, advice.remedy));
@@ -247,6 +249,19 @@ mod tests {
             assert_eq!(found[0].state, State::Failed, "{setting}");
             assert_eq!(found[0].found, format!("{value} on b"));
         }
+    }
+
+    #[test]
+    fn a_guardrail_of_5_0_is_not_asked_of_a_node_of_4_1() {
+        let mut settings = GOOD.to_vec();
+        settings.retain(|(name, _)| *name != "simplestrategy_enabled");
+        let mut old_node = node("a", &settings);
+        old_node.version = "4.1.10".to_owned();
+
+        let found = findings(&[&old_node, &node("b", &settings)]);
+
+        assert_eq!(found.len(), 1);
+        assert_eq!(found[0].found, "not set on b");
     }
 
     #[test]

@@ -143,7 +143,7 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
     };
     let replication = replication::findings(&cluster, &queried).await;
     topics.push(topic("replication", replication));
-    topics.push(topic("tables", tables::findings(&cluster).await));
+    topics.push(topic("tables", tables::findings(&cluster, &queried).await));
     topics.push(topic("repair", repairs::findings(&cluster).await));
     Ok(ClusterCheck { topics })
 }

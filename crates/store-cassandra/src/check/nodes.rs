@@ -12,6 +12,7 @@ use super::Finding;
 use super::settings::{NodeSettings, settings};
 use crate::Options;
 use crate::cluster::node_query::{QueryError, query_node};
+use crate::cluster::release::{GUARDRAILS_SINCE_5_0, Release};
 use crate::statements::node_queries;
 
 /// A node, and its answer if there is one.
@@ -24,7 +25,7 @@ pub(super) struct QueriedNode {
 /// What a node says about itself.
 pub(super) struct NodeAnswer {
     pub(super) address: String,
-    version: String,
+    pub(super) version: String,
     is_scylla: bool,
     schema: Uuid,
     /// How far its clock is ahead of the local one, and the error of that, in milliseconds.
@@ -32,6 +33,17 @@ pub(super) struct NodeAnswer {
     pub(super) doubt: i64,
     /// A role needs a permission to read them.
     pub(super) settings: Result<NodeSettings, QueryError>,
+}
+
+impl NodeAnswer {
+    pub(super) fn release(&self) -> Release {
+        Release::parse(&self.version)
+    }
+
+    /// Whether the node's version has this one of the advised guardrails.
+    pub(super) fn has_guardrail(&self, name: &str) -> bool {
+        !(self.release().is_4_1() && GUARDRAILS_SINCE_5_0.contains(&name))
+    }
 }
 
 /// Asks every node that the cluster knows, all at once.
@@ -95,6 +107,10 @@ pub(super) fn millis(options: &Options) -> i64 {
 /// Checks which nodes answer, and whether they agree.
 pub(super) fn findings(queried: &[QueriedNode], options: &Options) -> Vec<Finding> {
     let mut findings: Vec<Finding> = queried.iter().map(of_node).collect();
+    if has_4_1(queried) {
+        findings.push(limits_of_4_1());
+    }
+
     let answers = || queried.iter().filter_map(|node| node.answer.as_ref().ok());
     let versions: BTreeSet<&str> = answers().map(|answer| &*answer.version).collect();
     if versions.len() > 1 {
@@ -147,27 +163,42 @@ pub(super) fn of_node(node: &QueriedNode) -> Finding {
         }
     };
     if answer.is_scylla {
-        let remedy = "use Apache Cassandra 5.0: cassmail needs its compaction, and reads at \
-                      EACH_QUORUM";
+        let remedy = "use Apache Cassandra 4.1 or 5.0: cassmail reads at EACH_QUORUM";
         return Finding::failure(about, "ScyllaDB", remedy);
     }
     let found = format!("Cassandra {}", answer.version);
-    let numbers = answer
-        .version
-        .split(['.', '-'])
-        .map_while(|it| it.parse().ok());
-    match numbers.collect::<Vec<u32>>()[..] {
-        [5, 0, (9..)] => Finding::ok(about, found),
-        [(5..), ..] => {
-            Finding::warning(about, found, "use 5.0.9 or a later 5.0: no other is tested")
-        }
-        _ => Finding::failure(
+    let release = answer.release();
+    if release.is_tested() {
+        Finding::ok(about, found)
+    } else if release.is_4_1() {
+        Finding::warning(
             about,
             found,
-            "upgrade to Apache Cassandra 5.0: older versions, and other databases that speak CQL, \
-             lack the compaction of the tables",
-        ),
+            "use 4.1.10 or a later 4.1: no earlier one is tested",
+        )
+    } else if release.is_supported() {
+        Finding::warning(about, found, "use 5.0.9 or a later 5.0: no other is tested")
+    } else {
+        let remedy = "upgrade to Apache Cassandra 4.1 or 5.0: cassmail cannot create its tables on \
+                      older versions, or on other databases that speak CQL";
+        Finding::failure(about, found, remedy)
     }
+}
+
+/// Whether any node that answers has Cassandra 4.1.
+pub(super) fn has_4_1(queried: &[QueriedNode]) -> bool {
+    let mut answers = queried.iter().flat_map(|node| &node.answer);
+    answers.any(|answer| answer.release().is_4_1())
+}
+
+/// Names what Cassandra 4.1 lacks. No other finding asks for any of it.
+fn limits_of_4_1() -> Finding {
+    let guardrails = GUARDRAILS_SINCE_5_0.join(", ");
+    let found = format!(
+        "lacks unified compaction (tables are leveled), the sizes of snapshots (disk figures omit \
+         them), and the guardrails {guardrails}"
+    );
+    Finding::ok("Cassandra 4.1", found)
 }
 
 #[cfg(test)]
@@ -212,7 +243,10 @@ pub(super) mod tests {
             ("5.0.12", false, State::Ok, "Cassandra 5.0.12"),
             ("5.0.4", false, State::Warning, "Cassandra 5.0.4"),
             ("6.0-beta1", false, State::Warning, "Cassandra 6.0-beta1"),
-            ("4.1.9", false, State::Failed, "Cassandra 4.1.9"),
+            ("4.1.10", false, State::Ok, "Cassandra 4.1.10"),
+            ("4.1.9", false, State::Warning, "Cassandra 4.1.9"),
+            ("4.0.17", false, State::Failed, "Cassandra 4.0.17"),
+            ("3.11.19", false, State::Failed, "Cassandra 3.11.19"),
             ("3.0.8", true, State::Failed, "ScyllaDB"),
         ] {
             let answer = NodeAnswer {

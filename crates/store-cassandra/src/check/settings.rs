@@ -56,7 +56,7 @@ pub(super) fn shown<'a>(
         let remedy = match reason {
             QueryError::Forbidden => {
                 format!(
-                    "{} (Cassandra 5.0.5 or later)",
+                    "{} (Cassandra 5.0.5 or later, or 4.1 from 4.1.9 on)",
                     grant("system_views", options)
                 )
             }

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use super::nodes::{QueriedNode, has_4_1};
 use super::{CheckedCluster, Finding};
 use crate::cluster::node_query::{QueryError, grant_keyspace};
+use crate::schema::compaction::Compaction;
 use crate::schema::versions::{KEYS, Versions};
 use crate::schema::{FILES, find_versions, statements};
 use crate::statements::{Cql, node_queries};
@@ -25,13 +27,20 @@ impl TableOptions {
 
 const GC_GRACE_OPTION: &str = "gc_grace_seconds";
 
-pub(super) async fn findings(cluster: &CheckedCluster<'_>) -> Vec<Finding> {
+pub(super) async fn findings(
+    cluster: &CheckedCluster<'_>,
+    queried: &[QueriedNode],
+) -> Vec<Finding> {
     let mut findings = vec![version(cluster).await];
     match there(cluster).await {
         // If all tables are missing, the finding about the version says so.
         Ok(there) if there.is_empty() => {}
         Ok(there) => {
-            let expected = expected();
+            let expected = if has_4_1(queried) {
+                expected_with(Compaction::Leveled)
+            } else {
+                expected_since_5_0(&there)
+            };
             let count = expected.len();
             let wrong: Vec<_> = expected
                 .iter()
@@ -158,9 +167,29 @@ async fn there(cluster: &CheckedCluster<'_>) -> Result<BTreeMap<String, TableOpt
 
 /// The options in the schema files.
 fn expected() -> BTreeMap<String, TableOptions> {
+    expected_with(Compaction::Unified)
+}
+
+/// The options in the schema files, except that tables from 4.1 may keep their compaction.
+fn expected_since_5_0(there: &BTreeMap<String, TableOptions>) -> BTreeMap<String, TableOptions> {
+    let mut expected = expected();
+    for (table, leveled) in expected_with(Compaction::Leveled) {
+        let mut compaction = leveled.clone();
+        compaction.single.clear();
+        compaction.maps.retain(|name, _| name == "compaction");
+
+        if differences(&table, &compaction, there.get(&table)).is_empty() {
+            expected.insert(table, leveled);
+        }
+    }
+    expected
+}
+
+fn expected_with(compaction: Compaction) -> BTreeMap<String, TableOptions> {
     const START: &str = "CREATE TABLE IF NOT EXISTS ";
     let mut expected = BTreeMap::new();
     for statement in FILES.iter().flat_map(|file| statements(file.text)) {
+        let statement = compaction.applied_to(statement);
         if let Some((table, options)) = changed(&statement) {
             let settings: &mut TableOptions = expected.entry(table.to_owned()).or_default();
             settings.take(parse(options));
@@ -301,6 +330,14 @@ mod tests {
         compaction.insert("class".to_owned(), class.to_owned());
         compaction.insert("more".to_owned(), "is no matter".to_owned());
         assert_eq!(differences("mbox", &expected["mbox"], Some(&there)), []);
+    }
+
+    #[test]
+    fn after_an_upgrade_from_4_1_each_table_may_have_either_compaction() {
+        let mut there = expected_with(Compaction::Leveled);
+        there.insert("mbox".to_owned(), expected()["mbox"].clone());
+
+        assert_eq!(expected_since_5_0(&there), there);
     }
 
     #[test]

@@ -117,7 +117,7 @@ fn explain(error: &str, options: &Options) -> String {
     let is_disconnect = error.contains("Connection broken");
     let hint = match &options.encryption {
         None if is_disconnect => {
-            "; this is no CQL port of Cassandra 5.0 (usually 9042), or if the nodes require \
+            "; this is no CQL port of Cassandra (usually 9042), or if the nodes require \
              encryption, set store.cassandra.ca_certificate"
         }
         Some(encryption) if is_disconnect && !encryption.shows_certificate => {

@@ -1,6 +1,6 @@
 //! Writes rows that expire by themselves, within Cassandra's limits.
 //!
-//! With `storage_compatibility_mode: CASSANDRA_4`, which the `cassandra.yaml` of version 5.0 has,
+//! On Cassandra 4.1, and with `storage_compatibility_mode: CASSANDRA_4` as version 5.0 ships it,
 //! nothing may expire after 2038-01-19, and a write that would is refused. A record that is kept
 //! for less time than was asked for is better than none, so it is then written with that end.
 

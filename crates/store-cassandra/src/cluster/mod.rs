@@ -18,6 +18,7 @@ pub(crate) mod in_flight;
 pub(crate) mod membership;
 pub(crate) mod node_query;
 pub(crate) mod profiles;
+pub(crate) mod release;
 mod request_limit;
 pub(crate) mod routing;
 pub(crate) mod session;

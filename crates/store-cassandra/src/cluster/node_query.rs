@@ -67,6 +67,27 @@ where
     query_node_at(Consistency::One, session, node, text).await
 }
 
+/// Runs `query` with one connected node after the other, until it succeeds.
+pub(crate) async fn query_any_node<T, F>(
+    session: &Session,
+    query: impl Fn(Arc<Node>) -> F,
+) -> Result<T, QueryError>
+where
+    F: Future<Output = Result<T, QueryError>>,
+{
+    let state = session.get_cluster_state();
+    let mut last_error = QueryError::Failed("no node is connected".to_owned());
+    for node in state.get_nodes_info() {
+        if node.is_connected() {
+            match query(Arc::clone(node)).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => last_error = error,
+            }
+        }
+    }
+    Err(last_error)
+}
+
 /// Lets this node coordinate a query at a level; returns all rows.
 pub(crate) async fn query_node_at<R>(
     level: Consistency,

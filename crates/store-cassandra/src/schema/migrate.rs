@@ -9,6 +9,7 @@ use crate::Options;
 use crate::cluster::contact::connect;
 use crate::error::OpenError;
 use crate::replicas::stored::RECORD_TABLE;
+use crate::schema::compaction::Compaction;
 use crate::schema::{self, FILES, FirstRecord, checked_keyspace};
 
 /// What a migration does, or did.
@@ -115,7 +116,15 @@ pub async fn migrate(options: &Options) -> Result<Migration, OpenError> {
     let plan = plan(options).await?;
     if plan.found < plan.needed {
         let session = connect(options).await?;
-        schema::apply(&session, options, plan.found, FirstRecord::Complete).await?;
+        let compaction = Compaction::choose(&session).await?;
+        schema::apply(
+            &session,
+            options,
+            plan.found,
+            FirstRecord::Complete,
+            compaction,
+        )
+        .await?;
     }
     Ok(plan)
 }

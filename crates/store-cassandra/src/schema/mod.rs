@@ -11,6 +11,7 @@
 //! So a keyspace that is created again after DROP KEYSPACE has the tables of the dropped one: nodes
 //! that were down then bring old rows back. A keyspace with another name is another store.
 
+pub(crate) mod compaction;
 pub(crate) mod finish;
 pub(crate) mod migrate;
 pub(crate) mod upgrade;
@@ -36,6 +37,7 @@ use crate::error::{OpenError, Verdict, attempt_of, is_invalid};
 use crate::replicas::record::ReplicaRecord;
 use crate::replicas::stored::{self, RECORD_TABLE};
 use crate::rows::{bigint, octets};
+use crate::schema::compaction::Compaction;
 use crate::schema::versions::{FINISHED, Fact, KEYS, OLDEST, TABLES, Versions};
 use crate::statements::Cql;
 
@@ -195,13 +197,15 @@ async fn create(
         return Err(OpenError::NotForRestore(options.keyspace.clone()));
     }
 
+    let compaction = Compaction::choose(&session).await?;
+
     // A role that may create tables in a keyspace need not be allowed to create keyspaces.
     let state = session.get_cluster_state();
     if state.get_keyspace(&options.keyspace).is_none() {
         let editor = SchemaEditor::new(&session, options);
         editor.change(&keyspace(options, replication)?).await?;
     }
-    apply(&session, options, 0, first_record).await?;
+    apply(&session, options, 0, first_record, compaction).await?;
 
     // Only all data centers together show that a keyspace is new.
     let is_new = versions.is_none()
@@ -229,6 +233,7 @@ pub(crate) async fn apply(
     options: &Options,
     version: usize,
     first_record: FirstRecord,
+    compaction: Compaction,
 ) -> Result<(), OpenError> {
     let editor = SchemaEditor::new(session, options);
     editor.use_keyspace(&options.keyspace).await?;
@@ -238,7 +243,8 @@ pub(crate) async fn apply(
     };
 
     for file in FILES.iter().skip(version) {
-        for mut statement in statements(file.text) {
+        for statement in statements(file.text) {
+            let mut statement = compaction.applied_to(statement);
             if statement.starts_with(&format!("CREATE TABLE IF NOT EXISTS {RECORD_TABLE} ")) {
                 statement = format!("{statement} AND {}", stored::comment_option(&record));
             }

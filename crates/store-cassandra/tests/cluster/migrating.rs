@@ -139,6 +139,18 @@ async fn the_schema_of_the_last_version_is_migrated_while_its_nodes_serve() {
     Cassandra::open(&options).await.expect("opening");
 }
 
+/// Also runs on Cassandra 4.1, which cannot apply the schema files as they are written.
+#[tokio::test]
+async fn a_migration_can_apply_every_schema_file() {
+    let options = options("every");
+    let meta = "CREATE TABLE meta (k text PRIMARY KEY, v text)";
+    make(&options, vec![meta.to_owned()], 0).await;
+
+    migrate(&options).await.expect("a migration");
+
+    Cassandra::open(&options).await.expect("opening");
+}
+
 #[tokio::test]
 async fn a_missing_keyspace_is_not_migrated() {
     let options = options("nothing");
