@@ -661,6 +661,9 @@ pub(crate) mod node_queries {
     /// The record of complete replicas, with its write time.
     pub(crate) const REPLICA_RECORD: &str = "SELECT comment, WRITETIME(comment) \
         FROM system_schema.tables WHERE keyspace_name = ? AND table_name = 'replica_record'";
+    /// The tables of all keyspaces.
+    pub(crate) const ALL_TABLES: &str =
+        "SELECT keyspace_name, table_name FROM system_schema.tables";
     /// The options of all tables of a keyspace.
     pub(crate) const TABLES: &str = "SELECT table_name, gc_grace_seconds, default_time_to_live, \
         compaction, compression FROM system_schema.tables WHERE keyspace_name = ?";

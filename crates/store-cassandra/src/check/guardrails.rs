@@ -3,7 +3,7 @@
 
 use super::nodes::NodeAnswer;
 use super::settings::by_value;
-use super::{Finding, on};
+use super::{Finding, james, on};
 
 /// A value that a setting must not have, since requests of cassmail would be refused.
 struct ForbiddenSetting {
@@ -160,9 +160,10 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     forbidden.chain(ADVICE.iter().map(|advice| advice.setting))
 }
 
-/// A limit that refuses requests of cassmail is an error; a missing one is a warning.
-pub(super) fn findings(answers: &[&NodeAnswer]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+/// A limit that refuses requests of cassmail is an error; a missing one is a warning. Next to
+/// Apache James, only the settings for the disk are advised, which refuse no request.
+pub(super) fn findings(answers: &[&NodeAnswer], james_keyspace: Option<&str>) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(james_keyspace.map(james::finding));
     for rule in &FORBIDDEN {
         for (value, nodes) in by_value(answers, rule.setting) {
             if (rule.refuses_cassmail)(&value) {
@@ -172,6 +173,10 @@ pub(super) fn findings(answers: &[&NodeAnswer]) -> Vec<Finding> {
         }
     }
     for advice in &ADVICE {
+        if james_keyspace.is_some() && !advice.setting.starts_with("data_disk_usage_") {
+            continue;
+        }
+
         let mut capable_nodes = answers.to_vec();
         capable_nodes.retain(|answer| answer.has_guardrail(advice.setting));
         for (value, nodes) in by_value(&capable_nodes, advice.setting) {
@@ -221,7 +226,7 @@ mod tests {
         settings.retain(|(name, _)| *name != setting);
         settings.push((setting, value));
         let (good, other) = (node("a", &GOOD), node("b", &settings));
-        findings(&[&good, &other])
+        findings(&[&good, &other], None)
     }
 
     #[test]
@@ -258,10 +263,28 @@ mod tests {
         let mut old_node = node("a", &settings);
         old_node.version = "4.1.10".to_owned();
 
-        let found = findings(&[&old_node, &node("b", &settings)]);
+        let found = findings(&[&old_node, &node("b", &settings)], None);
 
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].found, "not set on b");
+    }
+
+    #[test]
+    fn next_to_james_only_the_disk_and_what_refuses_cassmail_are_judged() {
+        let stock_node = node("a", &[("user_timestamps_enabled", "false")]);
+
+        let found = findings(&[&stock_node], Some("apache_james"));
+
+        let subjects: Vec<_> = found.iter().map(|finding| &*finding.about).collect();
+        assert_eq!(
+            subjects,
+            [
+                "apache_james",
+                "user_timestamps_enabled",
+                "data_disk_usage_percentage_warn_threshold",
+                "data_disk_usage_max_disk_size"
+            ]
+        );
     }
 
     #[test]

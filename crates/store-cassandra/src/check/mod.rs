@@ -9,6 +9,7 @@ mod clocks;
 pub(crate) mod condition;
 mod failing_nodes;
 mod guardrails;
+mod james;
 mod nodes;
 pub(crate) mod readiness;
 pub(crate) mod repairs;
@@ -136,7 +137,8 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
     checked_keyspace(&options.keyspace)?;
     let session = connect(options).await?;
     let queried = nodes::query_all(&session, options).await;
-    let mut topics = node_topics(&session, options, &queried);
+    let james_keyspace = james::find_keyspace(&session).await;
+    let mut topics = node_topics(&session, options, &queried, james_keyspace.as_deref());
     let cluster = CheckedCluster {
         session: &session,
         options,
@@ -149,7 +151,12 @@ pub async fn check_cluster(options: &Options) -> Result<ClusterCheck, OpenError>
 }
 
 /// The topics that need no tables.
-fn node_topics(session: &Session, options: &Options, queried: &[QueriedNode]) -> Vec<Topic> {
+fn node_topics(
+    session: &Session,
+    options: &Options,
+    queried: &[QueriedNode],
+    james_keyspace: Option<&str>,
+) -> Vec<Topic> {
     let answers = queried.iter().filter_map(|node| node.answer.as_ref().ok());
     let answers: Vec<&NodeAnswer> = answers.collect();
     let (shown, hidden) = settings::shown(&answers, options);
@@ -170,7 +177,7 @@ fn node_topics(session: &Session, options: &Options, queried: &[QueriedNode]) ->
         of_settings(COMMIT_LOG_TOPIC, commit_logs),
         topic("clocks", clocks::findings(&answers)),
         of_settings("hints", settings::hints(&shown)),
-        of_settings("guardrails", guardrails::findings(&shown)),
+        of_settings("guardrails", guardrails::findings(&shown, james_keyspace)),
     ]
 }
 

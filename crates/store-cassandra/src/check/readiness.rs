@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::nodes::{self, QueriedNode, center_sizes};
 use super::replication::{self, MIN_REPLICAS, Replicas};
-use super::{COMMIT_LOG_TOPIC, CheckedCluster, Finding, State, node_topics, tables};
+use super::{COMMIT_LOG_TOPIC, CheckedCluster, Finding, State, james, node_topics, tables};
 use crate::cluster::contact::{check_reachable, connect};
 use crate::cluster::node_query::{QueryError, role};
 use crate::schema::checked_keyspace;
@@ -22,7 +22,8 @@ pub struct Readiness {
     pub obstacles: Vec<Finding>,
     /// All other warnings and failures.
     pub findings: Vec<Finding>,
-    /// Whether any finding is about a setting of `cassandra.yaml`.
+    /// Whether to advise the shipped `cassandra.yaml`: a finding is about one of its settings, and
+    /// the cluster has no keyspace of Apache James.
     pub lacks_settings: bool,
 }
 
@@ -59,10 +60,12 @@ pub async fn check_readiness(
         return Ok(readiness);
     }
 
-    for topic in node_topics(&session, options, &queried) {
+    let james_keyspace = james::find_keyspace(&session).await;
+    for topic in node_topics(&session, options, &queried, james_keyspace.as_deref()) {
         let is_of_settings = [COMMIT_LOG_TOPIC, "hints", "guardrails"].contains(&topic.name);
         for mut finding in topic.findings {
-            readiness.lacks_settings |= is_of_settings && finding.state != State::Ok;
+            readiness.lacks_settings |=
+                is_of_settings && james_keyspace.is_none() && finding.state != State::Ok;
             // Judge the commit log as a new store does at startup, even if a node hides its mode.
             if topic.name == COMMIT_LOG_TOPIC && finding.state != State::Ok {
                 finding.state = match options.commit_log {
