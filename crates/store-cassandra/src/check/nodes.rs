@@ -119,8 +119,7 @@ pub(super) fn findings(queried: &[QueriedNode], options: &Options) -> Vec<Findin
         let remedy = "finish the upgrade before you change the schema";
         findings.push(Finding::warning("versions", found, remedy));
     }
-    let schemas: BTreeSet<Uuid> = answers().map(|answer| answer.schema).collect();
-    findings.push(match schemas.len() {
+    findings.push(match count_schemas(queried) {
         0 | 1 => Finding::ok("schema", "all nodes agree"),
         several => Finding::failure(
             "schema",
@@ -140,6 +139,17 @@ pub(super) fn findings(queried: &[QueriedNode], options: &Options) -> Vec<Findin
         ));
     }
     findings
+}
+
+/// The number of different schemas. Nodes of 4.1 are compared only with each other, since later
+/// versions compute another digest of the same schema.
+fn count_schemas(queried: &[QueriedNode]) -> usize {
+    let mut digests: BTreeMap<bool, BTreeSet<Uuid>> = BTreeMap::new();
+    for answer in queried.iter().flat_map(|node| &node.answer) {
+        let is_4_1 = answer.release().is_4_1();
+        digests.entry(is_4_1).or_default().insert(answer.schema);
+    }
+    digests.values().map(BTreeSet::len).max().unwrap_or(0)
 }
 
 /// The number of nodes in each data center.
@@ -257,6 +267,20 @@ pub(super) mod tests {
             let finding = of_node(&queried(Ok(answer)));
             assert_eq!((finding.state, &*finding.found), (state, said));
         }
+    }
+
+    #[test]
+    fn the_schemas_of_4_1_are_not_compared_with_those_of_5_0() {
+        let nodes = [("4.1.10", 1), ("5.0.9", 2), ("5.0.10", 3)].map(|(version, digest)| {
+            queried(Ok(NodeAnswer {
+                version: version.to_owned(),
+                schema: Uuid::from_u128(digest),
+                ..node("a", &[])
+            }))
+        });
+
+        assert_eq!(count_schemas(&nodes[..2]), 1);
+        assert_eq!(count_schemas(&nodes), 2);
     }
 
     #[test]
