@@ -64,6 +64,11 @@ pub(super) fn exceptions(start: &NodeStart<'_>) -> Result<Vec<Exception>> {
             java: java(&["-Dcassandra.memtable.row_overhead_size=180"]),
         },
         Exception {
+            reason: "Cassandra 6.0 starts with a compare-and-set, which is slow on a busy machine",
+            yaml: lines(&["cas_contention_timeout: 10s"]),
+            java: Vec::new(),
+        },
+        Exception {
             reason: "tests empty tables all the time, and the snapshots are of no use",
             yaml: lines(&["auto_snapshot: false"]),
             java: Vec::new(),
