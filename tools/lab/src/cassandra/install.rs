@@ -29,6 +29,18 @@ const ARCHIVE_TIMEOUT: Duration = Duration::from_mins(5);
 /// hppc, which is none of them.
 const FOREIGN_PLATFORMS: [&str; 5] = ["-osx", "-windows", "-aarch_64", "-riscv64", "-linux-ppc"];
 
+/// sstableloader needs this driver, which Maven does not fetch with Cassandra 4.1.
+const DRIVER_OF_4_1: &str = "
+    <dependency>
+      <groupId>com.datastax.cassandra</groupId>
+      <artifactId>cassandra-driver-core</artifactId>
+      <version>3.11.0</version>
+      <classifier>shaded</classifier>
+      <exclusions>
+        <exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
+      </exclusions>
+    </dependency>";
+
 /// Statements that use most of what a test uses: a schema, a write, a read.
 const EXERCISE: [&str; 4] = [
     "CREATE KEYSPACE t WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 1}",
@@ -86,6 +98,7 @@ fn fetch(version: &Version) -> Result<()> {
 
 /// A Maven project that has only dependencies.
 fn project(version: &Version) -> String {
+    let driver = if version.is_4_1() { DRIVER_OF_4_1 } else { "" };
     format!(
         "<project xmlns=\"http://maven.apache.org/POM/4.0.0\">
   <modelVersion>4.0.0</modelVersion>
@@ -98,7 +111,7 @@ fn project(version: &Version) -> String {
       <groupId>org.apache.cassandra</groupId>
       <artifactId>cassandra-all</artifactId>
       <version>{version}</version>
-    </dependency>
+    </dependency>{driver}
   </dependencies>
 </project>
 "
