@@ -36,6 +36,11 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: env.FULL == 'false'
         run: .ci/run
+      # It fetches Java 11 for Cassandra 4.1, which Debian 12 does not have.
+      - if: env.FULL == 'true'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - if: env.FULL == 'true'
         run: .ci/run --full
       - if: env.FULL == 'true'

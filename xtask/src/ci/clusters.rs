@@ -4,6 +4,7 @@ use std::process::Command;
 
 use anyhow::Result;
 use xtask::command::{binary, root, run as run_command};
+use xtask::setup::Extent;
 
 use super::programs::Programs;
 use super::runner::TestRunner;
@@ -45,13 +46,22 @@ const NO_JMX: &[&str] = &[
 /// For tests that turn the clock by a month.
 const ANY_TIMESTAMP: &[&str] = &["--yaml", "maximum_timestamp_fail_threshold:"];
 
+/// The oldest supported version. It needs Java 11, so only `--full` uses it.
+const VERSION_4_1: &[&str] = &["--version", "4.1"];
+
 /// Fetches Cassandra, and prepares it for quick starts.
 ///
 /// # Errors
 /// Also when only Java or Maven is missing: the core needs a node.
-pub(super) fn install(runner: &TestRunner<'_>) -> Result<()> {
+pub(super) fn install(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     let ended = runner.prepare(lab(&["install"])?, HANG_TIMEOUT)?;
-    ended.check("Cassandra could not be installed")
+    ended.check("Cassandra could not be installed")?;
+
+    if extent == Extent::Full {
+        let ended = runner.prepare(lab(&[&["install"], VERSION_4_1].concat())?, HANG_TIMEOUT)?;
+        ended.check("Cassandra 4.1 could not be installed")?;
+    }
+    Ok(())
 }
 
 /// The store, the simulation's model of Cassandra and the program, on one node.
@@ -109,6 +119,19 @@ pub(super) fn on_six_nodes(runner: &TestRunner<'_>, programs: &Programs) -> Resu
         Step::tests(clients, &["cut::"])?,
     ];
     DISTURBED.test(runner, steps)
+}
+
+/// The store on one node of Cassandra 4.1; then cuts between two of its data centers.
+pub(super) fn on_version_4_1(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+    let store = programs.test(STORE, CLUSTER)?;
+    let filters = &["contract::", "checking::", "a_migration_can_apply_every"];
+    ONE_OF_4_1.test(runner, [Step::tests(store, filters)?])?;
+
+    let steps = [
+        cut_apart()?.with(SIX_OF_4_1.name, |_| ()),
+        Step::tests(programs.test(END_TO_END, "clients")?, &["cut::"])?,
+    ];
+    SIX_OF_4_1.test(runner, steps)
 }
 
 /// Cuts the data centers apart under load. `cargo lab bench faults` has more faults, which take
@@ -169,6 +192,18 @@ const DISTURBED: Cluster = Cluster {
     has_two_centers: true,
     options: &[ANY_TIMESTAMP],
     may_be_disturbed: true,
+};
+
+const ONE_OF_4_1: Cluster = Cluster {
+    name: "one node of 4.1",
+    options: &[VERSION_4_1, SYSTEM_TABLES_IN_MEMORY],
+    ..ONE
+};
+
+const SIX_OF_4_1: Cluster = Cluster {
+    name: "six nodes of 4.1",
+    options: &[VERSION_4_1, SYSTEM_TABLES_IN_MEMORY, NO_JMX],
+    ..DISTURBED
 };
 
 impl Cluster {

@@ -9,8 +9,8 @@
 //! 4. The whole simulation, next to the other tests on one node.
 //! 5. The tests with real clients or as root, those of the tools, and short fuzzing.
 //! 6. With `--full`: other mail servers, the long tests in browsers, the package and the demo,
-//!    released versions, six nodes, benchmarks, planted faults. The [`Journal`] lets such a run
-//!    continue after an interruption.
+//!    released versions, six nodes, Cassandra 4.1, benchmarks, planted faults. The [`Journal`] lets
+//!    such a run continue after an interruption.
 //!
 //! In each step, a test that hangs is a failure: see `watchdog.rs`.
 
@@ -66,7 +66,7 @@ pub(crate) fn run(extent: Extent) -> Result<()> {
     if extent == Extent::Ordinary {
         say(
             "not run without --full: six nodes, other mail servers, the package, the demo, mixed \
-             versions, the long tests in browsers, benchmarks, planted faults",
+             versions, Cassandra 4.1, the long tests in browsers, benchmarks, planted faults",
         );
     }
     conclude(&runner, done)?;
@@ -84,7 +84,7 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     })?;
     let programs = Programs::build(runner)?;
     contract::check(&programs)?;
-    clusters::install(runner)?;
+    clusters::install(runner, extent)?;
     if extent == Extent::Ordinary {
         return run_in_two_lanes(runner, &programs, extent);
     }
@@ -92,6 +92,7 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
         let planted = scope.spawn(|| laboratory::plant_faults(runner));
         run_in_two_lanes(runner, &programs, extent)?;
         clusters::on_six_nodes(runner, &programs)?;
+        clusters::on_version_4_1(runner, &programs)?;
         laboratory::benchmarks(runner)?;
         planted.join().expect("a lane does not panic")
     })

@@ -7,7 +7,16 @@ use crate::setup::SETUP;
 
 #[test]
 fn a_stock_node_carries_a_first_mail_after_one_command() {
-    let Some(site) = Site::start("1x1 --stock") else {
+    carry_a_first_mail("5.0");
+}
+
+#[test]
+fn a_stock_node_of_4_1_carries_a_first_mail_after_one_command() {
+    carry_a_first_mail("4.1");
+}
+
+fn carry_a_first_mail(version: &str) {
+    let Some(site) = Site::start(&format!("1x1 --stock --version {version}")) else {
         return;
     };
 

@@ -1,5 +1,6 @@
 //! Setup and operation of a cluster, with the commands of the manual on real Cassandra.
 
+mod cassandra_upgrade;
 mod changes;
 mod failing_nodes;
 mod first_contact;
@@ -9,5 +10,6 @@ mod judge;
 mod moving;
 mod notices;
 mod restore;
+mod sharing;
 mod site;
 mod space;

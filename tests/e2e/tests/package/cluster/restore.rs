@@ -5,8 +5,8 @@ use super::site::{OPERATION_PAGE, SETUP_PAGE, Site};
 const LIST_ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail-users show bob";
 
 /// A cluster with small, large, shared and removed mail, and its backup.
-fn site_with_backup(nodes: u32) -> Option<Site> {
-    let site = Site::start(&format!("1x{nodes}"))?;
+fn site_with_backup(nodes: u32, version: &str) -> Option<Site> {
+    let site = Site::start(&format!("1x{nodes} --version {version}"))?;
     site.follow(SETUP_PAGE, "The first server");
     site.add_bob_and_waiting_mail();
     site.typed(
@@ -28,7 +28,7 @@ fn site_with_backup(nodes: u32) -> Option<Site> {
 
 #[test]
 fn after_the_loss_of_all_nodes_new_ones_have_the_snapshot_and_hold_its_queue() {
-    let Some(site) = site_with_backup(3) else {
+    let Some(site) = site_with_backup(3, "5.0") else {
         return;
     };
     let original_mail = site.typed(LIST_ALL_MAIL);
@@ -50,7 +50,16 @@ fn after_the_loss_of_all_nodes_new_ones_have_the_snapshot_and_hold_its_queue() {
 
 #[test]
 fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
-    let Some(site) = site_with_backup(1) else {
+    restore_one_mailbox("5.0");
+}
+
+#[test]
+fn removed_mail_of_one_mailbox_comes_back_into_a_running_cluster_of_4_1() {
+    restore_one_mailbox("4.1");
+}
+
+fn restore_one_mailbox(version: &str) {
+    let Some(site) = site_with_backup(1, version) else {
         return;
     };
     let list_checksums = "mail-users show ann | cut -d ' ' -f 1,3 | sort";
@@ -77,7 +86,7 @@ fn removed_mail_of_one_mailbox_comes_back_into_the_running_cluster() {
 
 #[test]
 fn a_keyspace_with_another_replication_serves_only_after_its_restore() {
-    let Some(site) = site_with_backup(1) else {
+    let Some(site) = site_with_backup(1, "5.0") else {
         return;
     };
     let original_mail = site.typed(LIST_ALL_MAIL);

@@ -6,7 +6,17 @@ const SEND_MORE: &str = "mail-users send ann@clinic.example 2 1400000";
 
 #[test]
 fn a_full_cluster_accepts_mail_again_after_removals_and_the_timer() {
-    let Some(site) = Site::start("1x3 --yaml 'data_disk_usage_max_disk_size: 100MiB'") else {
+    fill_and_reclaim("5.0");
+}
+
+#[test]
+fn a_full_cluster_of_4_1_accepts_mail_again_after_removals_and_the_timer() {
+    fill_and_reclaim("4.1");
+}
+
+fn fill_and_reclaim(version: &str) {
+    let small_disks = "--yaml 'data_disk_usage_max_disk_size: 100MiB'";
+    let Some(site) = Site::start(&format!("1x3 --version {version} {small_disks}")) else {
         return;
     };
 
@@ -16,7 +26,14 @@ fn a_full_cluster_accepts_mail_again_after_removals_and_the_timer() {
     }
 
     site.wait_for(SEND_MORE, "452");
-    site.typed("for node in 1 2 3; do lab nodetool $node flush; done");
+    // Cassandra also counts memtables, so a flush alone could bring a node below the threshold.
+    site.typed(
+        "for node in 1 2 3; do
+            lab nodetool $node setguardrailsconfig data_disk_usage_max_disk_size 60MiB
+            lab nodetool $node flush
+        done",
+    );
+    site.wait_for("cassmail status", "the disk is full on");
     let status = site.wait_for(
         "cassmail status",
         "3 Cassandra nodes have little disk space",
