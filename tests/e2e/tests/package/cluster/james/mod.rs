@@ -1,4 +1,4 @@
-//! A move from the real Apache James, which has its users and mappings in a real Cassandra.
+//! A move from the real Apache James, which has its users and mappings in the same Cassandra.
 
 use std::path::Path;
 
@@ -8,6 +8,10 @@ use cassmail_testbed::{ManualStep, is_alike, library, manual_section};
 use super::site::{HOST, Site, for_this_site};
 use crate::machine::{DebianMachine, until_listening};
 use crate::setup::SETUP;
+
+/// Cassandra as James has it, with the only setting that cassmail requires.
+const CLUSTER: &str = "1x1 --stock --version 4.1 --yaml 'commitlog_sync: batch' \
+                       --yaml 'commitlog_sync_period: 0ms'";
 
 /// The ports of a mail server on the machine of the test.
 #[derive(Clone, Copy)]
@@ -69,13 +73,16 @@ fn each_hash_of_james_accepts_only_its_password_after_a_rename() {
 
 #[test]
 fn users_aliases_and_mail_move_as_the_manual_describes() {
-    let (Some(variables), Some(site)) = (variables(), Site::start("1x1 --stock")) else {
+    let (Some(variables), Some(site)) = (variables(), Site::start(CLUSTER)) else {
         return;
     };
     site.typed(&(variables + include_str!("start.sh")));
     site.wait_for("cat /run/james/log", "James is ready");
     site.typed(include_str!("users.sh"));
-    site.typed(&SETUP.replace("ann", "admin"));
+    site.typed(&format!(
+        "{} --cassandra {HOST}",
+        SETUP.replace("ann", "admin")
+    ));
 
     // Ann and Ben have fetched one message from James, and not yet the second.
     send_to_team_on_james(&site, 1);
