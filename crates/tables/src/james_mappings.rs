@@ -3,8 +3,6 @@
 //! A row has a local part, a domain and a mapping such as `alias:ann@example.org`. The JPA back end
 //! has all mappings of an address in one row.
 
-use std::collections::HashMap;
-
 use crate::aliases::Alias;
 use crate::headings::{self, Headings, JAMES_MAPPINGS};
 use crate::line::{Line, NoEntry, with_domain};
@@ -47,32 +45,15 @@ impl<'a> JamesMappings<'a> {
         self.headings.others(&self.table, &used)
     }
 
-    /// A line for each row. The rows of an address apply together, and an `error:` cancels the
-    /// others. So if one is rejected, all are.
+    /// A line for each row with data.
     pub(crate) fn lines(&self) -> impl Iterator<Item = Line<Alias>> {
-        let rejected_lines: HashMap<_, _> = self
-            .rows()
-            .filter(|row| matches!(self.alias(row), Err(NoEntry::Rejected(_))))
-            .map(|row| (self.address(&row), row.line))
-            .collect();
-
-        self.rows().map(move |row| Line {
-            number: row.line,
-            entry: self
-                .alias(&row)
-                .and_then(|alias| match rejected_lines.get(&alias.address) {
-                    Some(line) => Err(NoEntry::Rejected(format!(
-                        "line {line} is rejected, which has the same address"
-                    ))),
-                    None => Ok(alias),
-                }),
-        })
-    }
-
-    fn rows(&self) -> impl Iterator<Item = Row<'a>> {
         self.table
             .rows()
             .filter(|row| headings::may_be_data(row) && !self.headings.is_at(row))
+            .map(|row| Line {
+                number: row.line,
+                entry: self.alias(&row),
+            })
     }
 
     /// The address that a row rewrites; `@DOMAIN` for all of a domain.

@@ -11,8 +11,8 @@ use crate::api::import_checks::{AliasEntry, AliasVerdictInfo, ImportAction, OF_A
 use crate::api::{List, accounts, aliases, domains};
 use crate::client::{Client, ClientError};
 
-const HELD_WILDCARD: &str =
-    "not created yet, since it could get the mail of rejected lines; fix or remove those first";
+const HELD_MAPPING: &str = "mappings of James are imported all or none; note that a mapping for * \
+                            gets the mail of each line that you remove";
 
 /// An entry with its place in the file.
 struct AliasLine {
@@ -53,21 +53,16 @@ pub(super) async fn import(
     reject_domains_with_exceptions(&mut lines, report);
 
     let verdicts = check(client, &lines).await.map_err(ImportError::Check)?;
-    // For other tables, released versions create the wildcards despite rejected lines.
-    let holds_wildcards = is_of_james
-        && (!report.rejected.is_empty()
-            || verdicts
-                .iter()
-                .any(|verdict| verdict.action == ImportAction::Reject));
+    let has_rejections = !report.rejected.is_empty()
+        || verdicts
+            .iter()
+            .any(|verdict| verdict.action == ImportAction::Reject);
+    // James applies its mappings together, so a part of them could deliver to the wrong people.
+    let is_held = is_of_james && has_rejections;
 
     for (AliasLine { number, entry }, verdict) in lines.into_iter().zip(verdicts) {
-        if holds_wildcards
-            && matches!(
-                verdict.action,
-                ImportAction::SetCatchAll | ImportAction::AddDomain
-            )
-        {
-            report.reject(number, HELD_WILDCARD);
+        if is_held && !matches!(verdict.action, ImportAction::Reject | ImportAction::Keep) {
+            report.leave_out(number, HELD_MAPPING);
             continue;
         }
 

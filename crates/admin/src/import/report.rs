@@ -23,13 +23,17 @@ impl ImportReport {
         match line.entry {
             Ok(entry) => return Some(entry),
             Err(NoEntry::Rejected(reason)) => self.reject(line.number, reason),
-            Err(NoEntry::LeftOut(reason)) => self.left_out.push(remark(line.number, reason)),
+            Err(NoEntry::LeftOut(reason)) => self.leave_out(line.number, reason),
         }
         None
     }
 
     pub(super) fn reject(&mut self, line: usize, reason: impl Into<String>) {
         self.rejected.push(remark(line, reason));
+    }
+
+    pub(super) fn leave_out(&mut self, line: usize, reason: impl Into<String>) {
+        self.left_out.push(remark(line, reason));
     }
 
     pub(super) fn note(&mut self, line: usize, text: impl Into<String>) {

@@ -125,11 +125,17 @@ fn accounts_that_keep_a_copy_and_aliases_of_domains_are_imported(target: Command
     let expected = [
         "-:3: bob@here.example forwards its mail in another way already",
         "-:4: carl@here.example is one of its own targets, but no account",
-        "-:5: domain here.example exists already",
+        "-:5: an alias of a domain can have no exception such as line 4",
         "0 aliases created, 2 already there, 3 lines rejected",
         "error: ",
     ];
     assert_starts(&result.stderr, &expected);
+
+    let remarks = checked_import(&server, "alias", "@here.example @old.example\n").stderr;
+    assert!(
+        remarks.contains("domain here.example exists already"),
+        "{remarks}"
+    );
 }
 
 /// Asserts that a text has these lines, each given by its beginning.
@@ -144,23 +150,17 @@ fn assert_starts(text: &str, starts: &[&str]) {
 
 fn a_forward_of_james_needs_its_account_and_may_keep_no_copy(target: CommandTarget) {
     let server = target.furnished();
+    let table = "user,domain,mapping\ncarol,here.example,forward:bob@here.example\n";
+    let assert_import_says = |expected| {
+        let remarks = checked_import(&server, "alias", table).stderr;
+        assert!(remarks.contains(expected), "{remarks}");
+    };
+
+    assert_import_says("has a forward, but is no account");
+
     checked_import(&server, "account", "carol@here.example\n").done();
-    let table = "user,domain,mapping\n\
-                 bob,here.example,forward:carol@here.example\n\
-                 dave,here.example,forward:carol@here.example\n";
-
-    let remarks = checked_import(&server, "alias", table).stderr;
-    assert!(
-        remarks.contains("-:2: the account forwards, and keeps no copy"),
-        "{remarks}"
-    );
-    assert!(
-        remarks.contains("-:3: dave@here.example has a forward, but"),
-        "{remarks}"
-    );
-
-    let remarks = checked_import(&server, "alias", table).stderr;
-    assert!(remarks.contains("1 already there"), "{remarks}");
+    assert_import_says("the account forwards, and keeps no copy");
+    assert_import_says("1 already there");
 }
 
 fn no_wildcard_gets_the_mail_of_a_rejected_mapping(target: CommandTarget) {
@@ -171,9 +171,6 @@ fn no_wildcard_gets_the_mail_of_a_rejected_mapping(target: CommandTarget) {
         "user,domain,mapping\n*,here.example,bob\nboss,here.example,forward:ann\n",
     ] {
         let remarks = checked_import(&server, "alias", table).stderr;
-        assert!(
-            remarks.contains("0 aliases created, 2 lines rejected"),
-            "{remarks}"
-        );
+        assert!(remarks.contains("\n0 aliases created"), "{remarks}");
     }
 }

@@ -169,7 +169,7 @@ fn the_mappings_of_james_are_read_from_each_back_end() {
 }
 
 #[test]
-fn a_mapping_of_james_that_cannot_be_imported_rejects_its_whole_address() {
+fn a_mapping_of_james_that_cannot_be_imported_is_rejected() {
     for mapping in [
         "error:gone",
         "regex:(.*)@x:${1}@y",
@@ -178,8 +178,8 @@ fn a_mapping_of_james_that_cannot_be_imported_rejects_its_whole_address() {
         "alias:",
         "",
     ] {
-        let table = format!("user,domain,mapping\na,x,b@x\na,x,{mapping}\nc,x,b@x\n");
-        let expected = ["2 rejected: line 3 is...", "3 rejected: ...", "4 c@x b@x"];
+        let table = format!("user,domain,mapping\na,x,{mapping}\nc,x,b@x\n");
+        let expected = ["2 rejected: ...", "3 c@x b@x"];
         assert_lines(&lines(&table, None), &expected);
     }
 }
