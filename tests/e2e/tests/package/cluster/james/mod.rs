@@ -96,6 +96,7 @@ fn users_aliases_and_mail_move_as_the_manual_describes() {
     assert_eq!(fetch(&site, CASSMAIL, "ann"), "team-2");
     curl_as_ann(&site, "--request 'DELE 1' --head");
     follow(&site, "The remaining mailboxes");
+    assert_eq!(site.typed("cat /run/failed.txt"), "");
     assert_eq!(curl_as_ann(&site, "--request UIDL").trim(), "1 2");
     assert_eq!(fetch(&site, CASSMAIL, "ben"), "team-2");
 
@@ -147,12 +148,13 @@ fn send_to_team_on_james(site: &Site, number: u32) {
 }
 
 /// The bodies of the messages that are new to a user's mpop, which leaves them on the server.
+/// Without `--auth`, mpop would take the greeting of James for an offer of APOP.
 fn fetch(site: &Site, server: Ports, user: &str) -> String {
     let bodies = site.typed(&format!(
         ": > /run/fetched
         mpop --quiet --host=127.0.0.1 --port={} --tls --tls-starttls=off --tls-certcheck=off \
             --user={user}@clinic.example --passwordeval='echo old secret of {user}' \
-            --keep --uidls-file=/run/seen-by-{user} --delivery=mbox,/run/fetched
+            --auth=user --keep --uidls-file=/run/seen-by-{user} --delivery=mbox,/run/fetched
         sed -n 's/^body //p' /run/fetched",
         server.pop3s
     ));
