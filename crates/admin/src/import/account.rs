@@ -167,24 +167,7 @@ impl<'a> RowRules<'a> {
         let address = with_domain(&row.name, self.options.domain.as_deref())?;
         let value = self.value(row)?;
         let found = self.password(row, &value)?;
-        let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
-        if found == PasswordValue::Password(&value) {
-            notes.extend(self.password_warning(&value));
-        }
-        if row.passwd.is_none() && secret::has_lock_sign(&value) {
-            notes.push(match found {
-                PasswordValue::Locked(_) => {
-                    "disabled because of the ! or *; if this is a password, write {PLAIN} before it"
-                }
-                _ => "the ! or * is taken as a part of the password, so the account is not locked",
-            });
-        }
-        if row.james_algorithm.is_some() && !self.options.awaits_import {
-            notes.push(
-                "warning: without --await-import, no login fetches this mailbox from James; an \
-                 account that exists has to be removed and imported again",
-            );
-        }
+        let notes = self.notes(row, &value, &found);
 
         let has_hash_of_james =
             row.james_algorithm.is_some() && matches!(found, PasswordValue::Hash(..));
@@ -199,11 +182,38 @@ impl<'a> RowRules<'a> {
             notes,
             may_be_headings: row.may_be_headings && !has_hash_of_james,
         };
+
         account.apply_status(row.status);
         if let Some(fields) = &row.passwd {
             account.apply(fields, self.today);
         }
         Ok(account)
+    }
+
+    /// The remarks about a row whose password column has `value`, which was read as `found`.
+    fn notes(&self, row: &AccountRow, value: &str, found: &PasswordValue<'_>) -> Vec<&'static str> {
+        let mut notes = Vec::from_iter(row.extra_columns.as_ref().map(|_| COMMA_NOTE));
+
+        if *found == PasswordValue::Password(value) {
+            notes.extend(self.password_warning(value));
+        }
+
+        if row.passwd.is_none() && secret::has_lock_sign(value) {
+            notes.push(match found {
+                PasswordValue::Locked(_) => {
+                    "disabled because of the ! or *; if this is a password, write {PLAIN} before it"
+                }
+                _ => "the ! or * is taken as a part of the password, so the account is not locked",
+            });
+        }
+
+        if row.james_algorithm.is_some() && !self.options.awaits_import {
+            notes.push(
+                "warning: without --await-import, no login fetches this mailbox from James; an \
+                 account that exists has to be removed and imported again",
+            );
+        }
+        notes
     }
 
     /// The password or hash of a row, in the form in which it is judged.
