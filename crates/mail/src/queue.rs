@@ -15,8 +15,8 @@ pub struct RemoteDelivery {
     /// Octets at the beginning of the stored message that are not sent: its `Return-Path` line (RFC
     /// 5321 4.4).
     pub skipped: u64,
-    /// Lines that are sent before the rest, such as the signature, which is known only when the
-    /// message has been written.
+    /// Header fields that are sent before the rest, such as the signature, which is known only when
+    /// the message has been written.
     pub prepended: Box<[u8]>,
     /// What the message needs from every server on its way.
     pub needs: Needs,

@@ -5,6 +5,8 @@ use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 
+use crate::encryption::KeyId;
+
 /// A running operation of a store.
 ///
 /// Boxed, so that stores can be trait objects; next to a disk or a network the box costs nothing.
@@ -53,6 +55,10 @@ pub enum Reason {
     Engine,
     /// The operation needs all data centers, and one does not answer.
     DataCenter,
+    /// The message needs this key, which the process does not have.
+    MissingKey(KeyId),
+    /// The store has lost which key encrypts new mail, so an administrator has to choose one.
+    NoCurrentKey,
 }
 
 impl StoreError {
@@ -95,6 +101,14 @@ impl StoreError {
         self.kind
     }
 
+    /// The ID of a key, if the operation has failed because that key is missing.
+    pub fn missing_key(&self) -> Option<KeyId> {
+        match self.kind {
+            ErrorKind::Unavailable(Reason::MissingKey(id)) => Some(id),
+            _ => None,
+        }
+    }
+
     /// The operation that failed.
     pub fn verb(&self) -> &'static str {
         self.verb
@@ -112,6 +126,12 @@ impl fmt::Display for StoreError {
                 "that needs all data centers, and {} cannot be reached",
                 self.data_centers.as_deref().unwrap_or("one")
             ),
+            ErrorKind::Unavailable(Reason::MissingKey(id)) => {
+                &format!("key {id} is not in store.mail_key_file")
+            }
+            ErrorKind::Unavailable(Reason::NoCurrentKey) => {
+                "no key is chosen for new mail; run: cassmail encryption use ID"
+            }
             ErrorKind::Indeterminate => "the result is unknown, it may have been done",
             ErrorKind::Conflict => "it was changed at the same time",
             ErrorKind::Missing => "not found",

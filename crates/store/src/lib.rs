@@ -13,6 +13,7 @@
 //! |---|---|
 //! | what waits for other servers? | `queue/` |
 //! | what is kept of removed mail? | `trash.rs` |
+//! | how is stored mail encrypted? | `encryption/` |
 //! | how is a setting changed? | `directory/changes/` |
 //! | where is data that several nodes change? | `traits/item_sets.rs`, `sets/set_kinds.rs` |
 //! | where are DKIM keys, and how are they encrypted? | `sets/signing_keys.rs`, `sealing.rs` |
@@ -34,6 +35,7 @@ pub mod copy;
 mod delivered;
 pub mod directory;
 pub mod encoding;
+pub mod encryption;
 mod error;
 mod memory;
 pub mod queue;

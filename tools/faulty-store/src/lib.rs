@@ -21,6 +21,7 @@ use cassmail_mail::{
 use cassmail_store::directory::{
     AddressEntry, AddressFilter, Adoption, Author, Change, Credentials, Profile, RowChange,
 };
+use cassmail_store::encryption::MailEncryption;
 use cassmail_store::queue::Queue;
 use cassmail_store::sets::ItemSet;
 use cassmail_store::traces::{TraceEvent, TraceQuery, Traces};
@@ -749,6 +750,10 @@ impl Store for FaultyStore {
 
     fn queue(&self) -> Option<&dyn Queue> {
         self.inner.queue().map(|_| self as &dyn Queue)
+    }
+
+    fn encryption(&self) -> Option<&dyn MailEncryption> {
+        self.inner.encryption()
     }
 
     fn address_ttl(&self) -> Option<Duration> {

@@ -161,6 +161,11 @@ item_sets! {
     Relays = "relays", "the relays" {}
     /// For how many days removed messages are kept. `copy` has a step of its own for that.
     Trash = "trash", "the days of the trash" { is_copied: false }
+    /// An item for each key that has encrypted mail, and one that names the current key. `copy` has
+    /// a step of its own for that.
+    MailKeys = "mail-keys", "the IDs of the keys for mail" { is_copied: false }
+    /// The last count of the messages of each key.
+    MailKeyCounts = "mail-key-counts", "the count of encrypted messages" { is_copied: false }
     /// An item for each rule of the server about incoming mail.
     ServerRules = "server-rules", "the rules for incoming mail" {}
     /// An item for each day and process that has received mail from other servers.

@@ -26,6 +26,8 @@ pub enum Feature {
     /// Accounts that are found without their address, the index of targets, and the grouped index
     /// of the trace.
     LargeClusters = 22,
+    /// Encrypted mail, which an older node would take for damaged.
+    Encryption = 23,
 }
 
 impl Feature {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Address, UnixTime};
 
+use crate::encryption::MailEncryption;
 use crate::queue::Queue;
 use crate::traces::Traces;
 use crate::trash::Trash;
@@ -39,6 +40,11 @@ pub trait Store:
     /// The queue for mail to other servers; none if this store has none. Then messages with remote
     /// recipients cannot be committed.
     fn queue(&self) -> Option<&dyn Queue> {
+        None
+    }
+
+    /// The encryption of stored mail; none if this store keeps nothing on a disk.
+    fn encryption(&self) -> Option<&dyn MailEncryption> {
         None
     }
 
