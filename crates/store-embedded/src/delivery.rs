@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{Delivery, MessageId, Stored};
+use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
     delivered_size, delivered_surrogate_size,
@@ -20,7 +21,7 @@ use crate::format::Format;
 use crate::index::Space;
 use crate::queue::enqueue;
 use crate::rows::{MaildropRow, MessageOwner, MessageRow, account_key};
-use crate::segment::{Chunk, Head, Kind, Record, encode_piece};
+use crate::segment::{Chunk, Head, Kind, Record, compress_piece, encode_piece};
 use crate::shared::{Shared, engine};
 use crate::write_queue::Urgency;
 use crate::writer::{Group, PlacedChunk, Request, StepError};
@@ -32,6 +33,7 @@ pub(crate) struct IncomingMessage {
     shared: Arc<Shared>,
     id: MessageId,
     attempt: u64,
+    encryptor: BodyEncryptor,
     /// Received bytes that are in no chunk yet.
     plain: Vec<u8>,
     /// Set with the first chunk.
@@ -51,12 +53,13 @@ struct LargeMessage {
 }
 
 impl IncomingMessage {
-    pub(crate) fn new(shared: Arc<Shared>, id: MessageId) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, id: MessageId, encryptor: BodyEncryptor) -> Self {
         let attempt = shared.next_attempt();
         Self {
             shared,
             id,
             attempt,
+            encryptor,
             plain: Vec::new(),
             large: None,
             has_hole: false,
@@ -89,7 +92,10 @@ impl IncomingMessage {
         let plain = std::mem::replace(&mut self.plain, Vec::with_capacity(self.shared.chunk));
         let mut fields = chunk.encode();
         let codec = self.shared.usable_codec(WRITE).await?;
-        let body = encode_piece(&mut fields, plain.into(), codec);
+        let piece = self
+            .encryptor
+            .encrypt(compress_piece(plain.into(), codec))?;
+        let body = encode_piece(&mut fields, piece);
         let record = Record::new(Kind::Chunk, self.id, fields, body);
         let length = record.payload_size();
         let (answer, placed) = oneshot::channel();
@@ -101,17 +107,19 @@ impl IncomingMessage {
         Ok(())
     }
 
-    async fn commit_with(mut self, delivery: Delivery) -> StoreResult<Stored> {
+    async fn commit_with(mut self, mut delivery: Delivery) -> StoreResult<Stored> {
         if self.has_hole {
             return Err(engine(COMMIT, "a part of the message is missing"));
         }
         if self.large.is_some() && !self.plain.is_empty() {
             self.send_chunk().await?;
         }
+
         let Self {
             shared,
             id,
             attempt,
+            mut encryptor,
             plain,
             large,
             ..
@@ -123,27 +131,37 @@ impl IncomingMessage {
                 (large.size, large.hash.digest128(), large.placed)
             }
         };
+
+        encryptor.encrypt_prepended(&mut delivery)?;
         let head = Head {
             attempt,
             size,
-            hash,
+            hash: encryptor.stored_hash(hash),
             chunks: octets(placed.len()),
             delivery,
         };
         let mut fields = head.encode();
         let body = if placed.is_empty() {
             let codec = shared.usable_codec(COMMIT).await?;
-            encode_piece(&mut fields, plain.into(), codec)
+            let piece = encryptor.encrypt(compress_piece(plain.into(), codec))?;
+            encode_piece(&mut fields, piece)
         } else {
             drop(plain);
             Bytes::new()
         };
         let record = Record::new(Kind::Head, id, fields, body);
         let length = record.payload_size();
+
         if head.delivery.remote.is_some() {
             shared.raise_format(COMMIT, Format::Queue).await?;
         }
-        let step = move |group: &mut Group<'_>| list(group, &record, head, &placed);
+        let keyring = shared.keyring.clone();
+        let step = move |group: &mut Group<'_>| match group.message(id)? {
+            None => list(group, &record, head, &placed),
+            // A message that is already stored stays as it is.
+            Some(row) if row.size == size && keyring.is_same_hash(id, hash, row.hash) => Ok(()),
+            Some(_) => Err(StepError::CONFLICT),
+        };
         shared.change(COMMIT, length, step).await?;
         Ok(Stored::asserted_durable(id))
     }
@@ -172,7 +190,7 @@ impl LargeMessage {
 }
 
 /// The step that accepts a message: gives it its place, lists it for those of its owners that
-/// exist, and queues it for other servers. A message that is already stored stays as it is.
+/// exist, and queues it for other servers.
 fn list(
     group: &mut Group<'_>,
     record: &Record,
@@ -180,10 +198,6 @@ fn list(
     placed: &[PlacedChunk],
 ) -> Result<(), StepError> {
     let id = record.id;
-    if let Some(there) = group.message(id)? {
-        let is_same = there.size == head.size && there.hash == head.hash;
-        return is_same.then_some(()).ok_or(StepError::CONFLICT);
-    }
     let mut owners = Vec::new();
     if enqueue(group, id, &head.delivery, head.size) {
         owners.push(MessageOwner::Queue);

@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
 use cassmail_mail::{MessageId, UnixTime};
+use cassmail_store::encryption::MailEncryption;
 use cassmail_store::queue::Queue;
 use cassmail_store::{Health, Store, StoreError, StoreFuture};
 use parking_lot::Mutex;
@@ -316,6 +317,10 @@ impl Store for Embedded {
     }
 
     fn queue(&self) -> Option<&dyn Queue> {
+        Some(self)
+    }
+
+    fn encryption(&self) -> Option<&dyn MailEncryption> {
         Some(self)
     }
 

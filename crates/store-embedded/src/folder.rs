@@ -258,8 +258,8 @@ mod tests {
         assert_eq!(after, before.replace("format 1", "format 2"));
         for (text, expected) in [
             (
-                "cassmail store\nformat 5\nid 07\n",
-                "has format 5, this version supports formats up to 4",
+                "cassmail store\nformat 6\nid 07\n",
+                "has format 6, this version supports formats up to 5",
             ),
             ("cassmail store\nid 07\n", "is damaged"),
             ("cassmail store\nformat 1\nid x\n", "is damaged"),

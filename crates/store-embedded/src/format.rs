@@ -6,6 +6,7 @@
 //! | 2 | the first message was queued for another server |
 //! | 3 | the first message was compressed with zstd |
 //! | 4 | the trash was turned on |
+//! | 5 | encryption was turned on |
 //!
 //! A program opens all formats up to its own. The number rises late, just before the first row that
 //! an older program would misread: until then, an older program can be installed again.
@@ -30,11 +31,13 @@ pub(crate) enum Format {
     Zstd,
     /// There may be a trash. An older program would remove mail permanently.
     Trash,
+    /// There may be encrypted bodies. An older program would take them for damaged.
+    Encryption,
 }
 
 impl Format {
     /// The last one that this version supports.
-    pub(crate) const NEWEST: Self = Self::Trash;
+    pub(crate) const NEWEST: Self = Self::Encryption;
 
     /// The format's number in the file `FORMAT`.
     pub(crate) fn number(self) -> u32 {
@@ -43,6 +46,7 @@ impl Format {
             Self::Queue => 2,
             Self::Zstd => 3,
             Self::Trash => 4,
+            Self::Encryption => 5,
         }
     }
 
@@ -52,13 +56,20 @@ impl Format {
             Self::Mailboxes => "every version",
             Self::Queue => "versions from 0.2.0 on",
             Self::Zstd | Self::Trash => "versions from 0.4.0 on",
+            Self::Encryption => "versions from 0.5.0 on",
         }
     }
 
     /// The format with this number; none if only a later version knows it.
     pub(crate) fn numbered(number: u32) -> Option<Self> {
-        let mut all = [Self::Mailboxes, Self::Queue, Self::Zstd, Self::Trash].into_iter();
-        all.find(|format| format.number() == number)
+        let all = [
+            Self::Mailboxes,
+            Self::Queue,
+            Self::Zstd,
+            Self::Trash,
+            Self::Encryption,
+        ];
+        all.into_iter().find(|format| format.number() == number)
     }
 }
 

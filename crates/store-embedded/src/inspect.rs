@@ -9,7 +9,9 @@ use cassmail_mail::{EntryId, MessageId};
 use crate::Codec;
 use crate::queue::{QueuedMessage, decode_entry, encode_entry};
 use crate::rows::{AddedMessage, MaildropRow, MessageRow, decode_added, encode_added};
-use crate::segment::{CHUNK_SIZE, Chunk, Head, Position, decode_piece, encode_piece};
+use crate::segment::{
+    Chunk, Head, Position, compress_piece, decompress_piece, encode_piece, parse_piece,
+};
 
 /// A format of stored bytes; `rows.rs` and `segment/record.rs` have the details.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,9 +83,9 @@ pub fn describe(format: StoredFormat, octets: &[u8]) -> Option<Decoded> {
             Decoded::new(&chunk, chunk.encode())
         }
         StoredFormat::Piece => {
-            let piece = decode_piece(&Bytes::copy_from_slice(octets), CHUNK_SIZE)?;
+            let piece = decompress_piece(parse_piece(&Bytes::copy_from_slice(octets))?)?;
             let mut encoded = Vec::new();
-            let rest = encode_piece(&mut encoded, piece.clone(), Codec::Lz4);
+            let rest = encode_piece(&mut encoded, compress_piece(piece.clone(), Codec::Lz4));
             encoded.extend_from_slice(&rest);
             Decoded::new(&piece, encoded)
         }

@@ -91,11 +91,13 @@ impl Embedded {
     }
 
     async fn change_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
-        if *set == ItemSet::Trash {
-            self.shared
-                .raise_format(set.change_verb(), Format::Trash)
-                .await?;
-        }
+        let format = match set {
+            ItemSet::Trash => Format::Trash,
+            ItemSet::MailKeys => Format::Encryption,
+            _ => Format::Mailboxes,
+        };
+        self.shared.raise_format(set.change_verb(), format).await?;
+
         let mut changes = changes.into_iter();
         while changes.len() > 0 {
             let mut rows = Vec::new();
@@ -119,7 +121,7 @@ impl Embedded {
 }
 
 /// The key of an item of a set without a packed form.
-fn item_key(set: &ItemSet, key: &str) -> RowKey {
+pub(crate) fn item_key(set: &ItemSet, key: &str) -> RowKey {
     let (kind, name) = set.record();
     record_key(kind, &format!("{name}/{key}"))
 }

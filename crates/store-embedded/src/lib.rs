@@ -33,6 +33,7 @@ mod delivery;
 mod diagnosis;
 mod disk;
 mod embedded;
+mod encryption;
 mod erasure;
 mod error;
 mod exact_usage;

@@ -46,7 +46,8 @@ impl Maildrops for Embedded {
     fn begin_in_reserve(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
         Box::pin(async move {
             drop(self.shared.snapshot(BEGIN)?);
-            let incoming_message = IncomingMessage::new(Arc::clone(&self.shared), id);
+            let encryptor = self.encryptor(id).await?;
+            let incoming_message = IncomingMessage::new(Arc::clone(&self.shared), id, encryptor);
             Ok(Box::new(incoming_message) as Box<dyn MessageWriter>)
         })
     }

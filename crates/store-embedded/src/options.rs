@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use cassmail_store::encryption::Keyring;
+
 const MIB: u64 = 1024 * 1024;
 
 /// How a store is opened.
@@ -17,6 +19,8 @@ pub struct Options {
     pub low_water: u64,
     /// How bodies are stored.
     pub codec: Codec,
+    /// The keys for encrypted mail.
+    pub keyring: Keyring,
     /// Memory for cached parts of the index, in bytes, in addition to the latest writes.
     pub index_cache: u64,
     /// Memory for cached listings of mailboxes, in bytes.
@@ -61,6 +65,7 @@ impl Options {
             segment_size: 256 * MIB,
             low_water: 2 * 256 * MIB,
             codec: Codec::default(),
+            keyring: Keyring::default(),
             index_cache: 8 * MIB,
             listing_cache: 64 * MIB,
             cleaning_step: MIB,

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId};
+use cassmail_store::encryption::{BodyDecryptor, PieceError, decrypt_prepended};
 use cassmail_store::queue::QueuedBody;
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
+use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::SegmentFile;
 use crate::index::{RowKey, Snapshot, Space};
@@ -15,8 +17,8 @@ use crate::rows::{
     MaildropRow, MessageRow, account_key, decode_trashed, maildrop_key, message_key, trash_key,
 };
 use crate::segment::{
-    CHUNK_SIZE, Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece,
-    read_cached_record, read_record,
+    Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece, read_cached_record,
+    read_record,
 };
 use crate::shared::{Shared, damaged_row, engine, unreadable};
 
@@ -72,7 +74,9 @@ pub(crate) async fn open_queued(
 ) -> StoreResult<Box<dyn BodyReader>> {
     let find = |snapshot: &dyn Snapshot| find_queued(snapshot, id);
     let (queued, stored) = open_stored(shared, id, find).await?;
-    let sent = QueuedBody::new(stored, queued.skipped, queued.prepended);
+    let prepended = decrypt_prepended(&shared.keyring, id, &queued.prepended)
+        .map_err(|error| error.into_store_error(OPEN))?;
+    let sent = QueuedBody::new(stored, queued.skipped, prepended);
     Ok(Box::new(sent))
 }
 
@@ -101,6 +105,9 @@ async fn open_stored<T>(
                     is_whole: message.extents.len() == 1,
                     records: records.into(),
                     returned: 0,
+                    decryptor: BodyDecryptor::new(&shared.keyring, id),
+                    hash: None,
+                    stored_hash: message.hash,
                 });
                 return Ok((owned, stored));
             }
@@ -159,6 +166,10 @@ struct SegmentBodyReader {
     records: std::collections::VecDeque<OpenRecord>,
     /// The number of pieces that were returned.
     returned: u64,
+    decryptor: BodyDecryptor,
+    /// The hash of the pieces so far, if they are encrypted.
+    hash: Option<Box<Xxh3>>,
+    stored_hash: u128,
 }
 
 impl SegmentBodyReader {
@@ -186,8 +197,12 @@ impl SegmentBodyReader {
         });
         self.returned = self.returned.saturating_add(1);
         match piece {
-            Ok(piece) if piece.is_empty() => Ok(None),
-            Ok(piece) => Ok(Some(piece)),
+            Ok(stored) => {
+                let plain = self
+                    .decode(&stored)
+                    .map_err(|error| error.into_store_error(READ))?;
+                Ok((!plain.is_empty()).then_some(plain))
+            }
             Err(ReadError::Damaged(damage)) => {
                 self.records.clear();
                 Err(StoreError::caused(ErrorKind::Corrupt, READ, damage))
@@ -203,7 +218,23 @@ impl SegmentBodyReader {
             let chunk = Chunk::parse(payload)?;
             (chunk.number == self.returned).then_some(Chunk::BODY_START)?
         };
-        decode_piece(&payload.slice(start..), CHUNK_SIZE)
+        Some(payload.slice(start..))
+    }
+
+    /// Returns the last piece of an encrypted body only if the whole has the right hash.
+    fn decode(&mut self, stored: &Bytes) -> Result<Bytes, PieceError> {
+        let plain = decode_piece(stored, &mut self.decryptor)?;
+        if self.decryptor.key_id().is_none() {
+            return Ok(plain);
+        }
+
+        let hash = self.hash.get_or_insert_default();
+        hash.update(&plain);
+        if self.records.is_empty() {
+            self.decryptor
+                .check_hash(hash.digest128(), self.stored_hash)?;
+        }
+        Ok(plain)
     }
 }
 

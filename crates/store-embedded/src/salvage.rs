@@ -10,15 +10,21 @@
 //!
 //! Mail for other servers is queued again, and held: the segments do not tell what was sent
 //! already.
+//!
+//! No key is needed for encrypted mail. The segments do not tell which key was current, so new mail
+//! is deferred until an administrator has chosen one.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use cassmail_mail::{AccountId, Address, LocalPart, MessageId, Owner, UnixTime};
 use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile};
+use cassmail_store::encryption::{CurrentKey, KeyId, UsedKey};
 use cassmail_store::queue::QueueEntry;
+use cassmail_store::sets::ItemSet;
 use cassmail_store::{ListedKind, Record as _, delivered_size, delivered_surrogate_size};
 
 use crate::OpenError;
@@ -27,6 +33,7 @@ use crate::disk::{Disk, FolderDisk, SegmentFile, SegmentNumber};
 use crate::folder::Folder;
 use crate::format::Format;
 use crate::index::{FjallIndex, Index, RowChange, Space};
+use crate::item_sets::item_key;
 use crate::queue::{hold, queue_rows};
 use crate::recovery;
 use crate::rows::{
@@ -35,7 +42,7 @@ use crate::rows::{
 };
 use crate::segment::{
     Chunk, Damage, Extent, Head, Kind, PREAMBLE_SIZE, Position, ReadError, StoreId, next_header,
-    read_header, read_preamble, read_record,
+    parse_piece, read_header, read_preamble, read_record,
 };
 
 /// The result of salvaging a store.
@@ -51,6 +58,10 @@ pub struct SalvageReport {
     pub unknown_accounts: u64,
     /// Queue entries for other servers; they are held, since they may have been sent already.
     pub queued: u64,
+    /// Whether encryption may have been on, so that new mail is deferred until a key is chosen.
+    pub defers_mail: bool,
+    /// The IDs of the keys that encrypted messages need.
+    pub keys: BTreeSet<KeyId>,
     /// Bytes that could not be decoded.
     pub damage: Vec<Damage>,
     /// The new path of the old index, if there was one.
@@ -78,7 +89,9 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         .list()
         .map_err(OpenError::file("list", folder.bodies()))?;
     segments.sort_unstable();
-    let (store, format) = match folder.read_format() {
+    let format_file = folder.read_format();
+    let has_used_keys = matches!(format_file, Ok(Some((_, Format::Encryption))));
+    let (store, format) = match format_file {
         Ok(Some(found)) => found,
         Ok(None) | Err(OpenError::BadFormat(_)) => {
             let store = store_of_segments(&disk, &segments);
@@ -101,6 +114,7 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         accounts: BTreeMap::new(),
         report: SalvageReport {
             old_index,
+            defers_mail: has_used_keys,
             ..SalvageReport::default()
         },
     };
@@ -262,7 +276,10 @@ impl<'a> Salvage<'a> {
                 length: header.length(),
             };
             match read_record(&**file, self.store, extent) {
-                Ok((header, payload)) => visit(self, header.kind, header.id, extent, &payload)?,
+                Ok((header, payload)) => {
+                    self.report.keys.extend(key_of(header.kind, &payload));
+                    visit(self, header.kind, header.id, extent, &payload)?;
+                }
                 Err(ReadError::Damaged(damage)) => self.report.damage.push(damage),
                 Err(ReadError::Read(_, error)) => {
                     return Err(OpenError::other("read a segment")(error));
@@ -377,6 +394,8 @@ impl<'a> Salvage<'a> {
         for (number, live) in std::mem::take(&mut self.live) {
             self.put(segment_key(number), live.to_be_bytes().to_vec());
         }
+        self.require_keys();
+
         // The accounts that have had each address, the last one first.
         let mut of_address: BTreeMap<&Address, BTreeMap<Reverse<u64>, _>> = BTreeMap::new();
         let accounts = std::mem::take(&mut self.accounts);
@@ -408,6 +427,25 @@ impl<'a> Salvage<'a> {
         Ok(self.report)
     }
 
+    /// Stores the IDs of the keys that were met, and that the current one is unknown.
+    fn require_keys(&mut self) {
+        self.report.defers_mail |= !self.report.keys.is_empty();
+        if !self.report.defers_mail {
+            return;
+        }
+
+        let mut items = vec![CurrentKey::Unknown.item()];
+        items.extend(
+            self.report
+                .keys
+                .iter()
+                .map(|&id| UsedKey::default().item(id)),
+        );
+        for (name, value) in items {
+            self.put(item_key(&ItemSet::MailKeys, &name), value);
+        }
+    }
+
     /// No login can succeed with these credentials, since no password has this hash.
     fn create_account(&mut self, id: AccountId, address: Address, generation: u64) {
         let domain = address.domain().clone();
@@ -421,6 +459,15 @@ impl<'a> Salvage<'a> {
         let profile = Profile::new(address, UnixTime::from_micros(0));
         self.put(account_key(Space::Profile, id), profile.encode());
     }
+}
+
+/// The ID of the key of the piece in a record; none if the record has no encrypted piece.
+fn key_of(kind: Kind, payload: &Bytes) -> Option<KeyId> {
+    let start = match kind {
+        Kind::Head => Head::body_start(payload)?,
+        Kind::Chunk => Chunk::parse(payload).map(|_| Chunk::BODY_START)?,
+    };
+    parse_piece(&payload.slice(start..))?.key_id()
 }
 
 /// How the account's address may be spelled if a sender used `named`: in lower case, without a tag.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use cassmail_store::encryption::Keyring;
 use cassmail_store::{ErrorKind, Health, Reason, StoreError, StoreResult};
 use parking_lot::Mutex;
 use tokio::sync::{oneshot, watch};
@@ -37,6 +38,7 @@ pub(crate) struct Shared {
     pub(crate) format_file: FormatFile,
     pub(crate) read_ahead: ReadAhead,
     codec: Codec,
+    pub(crate) keyring: Keyring,
     /// Bytes of a large message that go into one record.
     pub(crate) chunk: usize,
     pub(crate) disk: Arc<dyn Disk>,
@@ -86,6 +88,7 @@ impl Shared {
             target_index: TargetIndex::default(),
             read_ahead: ReadAhead::default(),
             codec: how.codec,
+            keyring: how.keyring.clone(),
             chunk,
             disk,
             maintained: watch::Sender::new(()),

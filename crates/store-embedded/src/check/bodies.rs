@@ -7,6 +7,7 @@
 use std::io;
 
 use cassmail_mail::MessageId;
+use cassmail_store::encryption::{BodyDecryptor, KeyId, PieceError};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{CHECKING, CheckFault, CheckReport, latest, message};
@@ -14,9 +15,7 @@ use crate::OpenError;
 use crate::disk::Disk;
 use crate::index::{Space, go_on_while};
 use crate::rows::{MessageRow, message_key};
-use crate::segment::{
-    CHUNK_SIZE, Chunk, Damage, Extent, Head, ReadError, StoreId, decode_piece, read_record,
-};
+use crate::segment::{Chunk, Damage, Extent, Head, ReadError, StoreId, decode_piece, read_record};
 use crate::shared::Shared;
 
 /// Rows that are read from the index at once.
@@ -59,7 +58,12 @@ fn verify_current(
     (id, mut row): (MessageId, MessageRow),
     checked: &mut CheckReport,
 ) -> Result<(), OpenError> {
-    while let Err(fault) = verify(shared, disk, id, &row)? {
+    let key_id = loop {
+        let fault = match verify(shared, disk, id, &row)? {
+            Ok(key_id) => break key_id,
+            Err(fault) => fault,
+        };
+
         let (space, key) = message_key(id);
         let now = latest(shared)?.get(space, &key);
         let now = now.map_err(OpenError::other(CHECKING))?;
@@ -68,22 +72,28 @@ fn verify_current(
         };
         if now.extents == row.extents {
             checked.report(fault);
-            break;
+            break None;
         }
         row = now;
+    };
+
+    if let Some(key_id) = key_id {
+        *checked.messages_by_key.entry(key_id).or_default() += 1;
     }
     checked.messages += 1;
     checked.octets += row.size;
     Ok(())
 }
 
-/// Reads a body and compares it with its hash.
+/// Reads a body, compares it with its hash, and returns the ID of its key. Without that key, only
+/// the checksums of the records are verified.
 fn verify(
     shared: &Shared,
     disk: &dyn Disk,
     id: MessageId,
     row: &MessageRow,
-) -> Result<Result<(), CheckFault>, OpenError> {
+) -> Result<Result<Option<KeyId>, CheckFault>, OpenError> {
+    let mut decryptor = BodyDecryptor::new(&shared.keyring, id);
     let mut hash = Xxh3::new();
     for (number, extent) in row.extents.iter().enumerate() {
         shared.ensure_not_stopping()?;
@@ -94,23 +104,30 @@ fn verify(
             *extent,
             is_head,
             row.extents.len() > 1,
+            &mut decryptor,
         ) {
             Ok(piece) => hash.update(&piece),
             Err(ReadError::Damaged(damage)) => return Ok(Err(CheckFault::Damaged(id, damage))),
             Err(ReadError::Read(_, error)) => return Ok(Err(CheckFault::Unreadable(id, error))),
         }
     }
-    let is_same = hash.digest128() == row.hash;
-    Ok(is_same.then_some(()).ok_or(CheckFault::OtherBody(id)))
+
+    Ok(match decryptor.check_hash(hash.digest128(), row.hash) {
+        Ok(()) | Err(PieceError::MissingKey(_)) => Ok(decryptor.key_id()),
+        Err(PieceError::Damaged) => Err(CheckFault::OtherBody(id)),
+    })
 }
 
-/// The part of a body in a record; the head of a message with chunks has none.
+/// The part of a body in a record.
+///
+/// It is empty for the head of a message with chunks, and without the key.
 fn read_piece(
     disk: &dyn Disk,
     store: StoreId,
     extent: Extent,
     is_head: bool,
     has_chunks: bool,
+    decryptor: &mut BodyDecryptor,
 ) -> Result<bytes::Bytes, ReadError> {
     let file = disk
         .open(extent.segment)
@@ -124,7 +141,11 @@ fn read_piece(
         (true, false) => Head::body_start(&payload),
         (false, _) => Chunk::parse(&payload).map(|_| Chunk::BODY_START),
     };
-    start
-        .and_then(|start| decode_piece(&payload.slice(start..), CHUNK_SIZE))
-        .ok_or_else(|| Damage::new(extent.start(), "the record cannot be decoded").into())
+    match start.map(|start| decode_piece(&payload.slice(start..), decryptor)) {
+        Some(Ok(piece)) => Ok(piece),
+        Some(Err(PieceError::MissingKey(_))) => Ok(bytes::Bytes::new()),
+        Some(Err(PieceError::Damaged)) | None => {
+            Err(Damage::new(extent.start(), "the record cannot be decoded").into())
+        }
+    }
 }

@@ -4,11 +4,13 @@ mod bodies;
 mod books;
 mod queue;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
 
 use cassmail_mail::{EntryId, MessageId};
+use cassmail_store::encryption::KeyId;
 
 use crate::background::in_background;
 use crate::disk::Disk;
@@ -27,6 +29,8 @@ pub struct CheckReport {
     pub messages: u64,
     /// The size of these bodies in bytes, as they were written.
     pub octets: u64,
+    /// The number of intact messages that each key has encrypted.
+    pub messages_by_key: BTreeMap<KeyId, u64>,
     /// The number of listings in maildrops.
     pub listed: u64,
     /// The faults that were found, at most [`CheckReport::MAX_FAULTS`]; empty if the store is OK.

@@ -1,8 +1,10 @@
-//! Encodes a body in pieces, each compressed by itself, so that memory stays bounded.
+//! Encodes a body in pieces, each compressed and encrypted by itself, so that memory stays bounded.
 
 use bytes::Bytes;
+use cassmail_store::encryption::{BodyDecryptor, Piece, PieceError};
 use cassmail_store::zstd;
 
+use super::CHUNK_SIZE;
 use crate::Codec;
 use crate::decode::Decoder;
 
@@ -13,63 +15,71 @@ const ZSTD: u8 = 2;
 /// Bytes before a piece: its codec and its length.
 const PIECE_HEADER_SIZE: usize = 5;
 
-/// An encoded piece.
-#[derive(Debug, Clone, Copy)]
-struct Piece<'a> {
-    codec: u8,
-    length: usize,
-    bytes: &'a [u8],
-}
-
-/// Encodes a piece at the end of a record: appends to `out`, and returns the bytes that follow it.
-/// If compression does not help, the piece stays uncompressed, and is returned without a copy.
-#[must_use]
-pub(crate) fn encode_piece(out: &mut Vec<u8>, plain: Bytes, codec: Codec) -> Bytes {
+/// Compresses a piece. If that does not help, the piece stays as it is, without a copy.
+pub(crate) fn compress_piece(plain: Bytes, codec: Codec) -> Piece {
     let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
     let (codec, packed) = match codec {
         Codec::Plain => (PLAIN, None),
         Codec::Lz4 => (LZ4, Some(lz4_flex::block::compress(&plain))),
         Codec::Zstd => (ZSTD, zstd::compress(&plain)),
     };
+
     // To save less than a sixteenth is not worth the time to decompress.
     let worth = plain.len().saturating_sub(plain.len() / 16);
-    let (codec, rest) = match packed {
+    let (codec, data) = match packed {
         Some(packed) if packed.len() < worth => (codec, packed.into_boxed_slice().into()),
         _ => (PLAIN, plain),
     };
-    out.push(codec);
-    out.extend_from_slice(&length.to_be_bytes());
-    rest
-}
-
-impl<'a> Piece<'a> {
-    /// Parses the rest of a record.
-    fn parse(bytes: &'a [u8]) -> Option<Self> {
-        let mut decoder = Decoder(bytes);
-        Some(Self {
-            codec: decoder.u8()?,
-            length: usize::try_from(decoder.u32()?).ok()?,
-            bytes: decoder.0,
-        })
+    Piece {
+        codec,
+        length,
+        data,
     }
 }
 
-/// Decodes a piece of at most `max_size` bytes; none if it is invalid. An uncompressed piece is not
-/// copied.
-pub(crate) fn decode_piece(bytes: &Bytes, max_size: usize) -> Option<Bytes> {
-    let piece = Piece::parse(bytes)?;
-    if piece.length > max_size {
+/// Encodes a piece at the end of a record: appends to `out`, and returns the bytes that follow it.
+#[must_use]
+pub(crate) fn encode_piece(out: &mut Vec<u8>, piece: Piece) -> Bytes {
+    out.push(piece.codec);
+    out.extend_from_slice(&piece.length.to_be_bytes());
+    piece.data
+}
+
+/// Parses the rest of a record; none if it is too short for a piece.
+pub(crate) fn parse_piece(bytes: &Bytes) -> Option<Piece> {
+    let mut decoder = Decoder(bytes);
+    Some(Piece {
+        codec: decoder.u8()?,
+        length: decoder.u32()?,
+        data: bytes.slice(PIECE_HEADER_SIZE..),
+    })
+}
+
+/// Decrypts and decompresses the rest of a record. A piece that needs neither is not copied.
+pub(crate) fn decode_piece(
+    bytes: &Bytes,
+    decryptor: &mut BodyDecryptor,
+) -> Result<Bytes, PieceError> {
+    let piece = parse_piece(bytes).ok_or(PieceError::Damaged)?;
+    decompress_piece(decryptor.decrypt(piece)?).ok_or(PieceError::Damaged)
+}
+
+/// Decompresses a piece that is in clear; none if it is invalid.
+pub(crate) fn decompress_piece(piece: Piece) -> Option<Bytes> {
+    let length = usize::try_from(piece.length).ok()?;
+    if length > CHUNK_SIZE {
         return None;
     }
-    match piece.codec {
-        PLAIN if piece.bytes.len() == piece.length => Some(bytes.slice(PIECE_HEADER_SIZE..)),
-        LZ4 => {
-            let plain = lz4_flex::block::decompress(piece.bytes, piece.length).ok()?;
-            (plain.len() == piece.length).then(|| plain.into())
-        }
-        ZSTD => zstd::decompress(piece.bytes, piece.length).map(Bytes::from),
-        _ => None,
-    }
+
+    let plain = match piece.codec {
+        PLAIN => piece.data,
+        LZ4 => lz4_flex::block::decompress(&piece.data, length)
+            .ok()?
+            .into(),
+        ZSTD => zstd::decompress(&piece.data, length)?.into(),
+        _ => return None,
+    };
+    (plain.len() == length).then_some(plain)
 }
 
 #[cfg(test)]
@@ -78,14 +88,17 @@ mod tests {
 
     fn kept(plain: &[u8], codec: Codec) -> Bytes {
         let mut out = Vec::new();
-        let rest = encode_piece(&mut out, Bytes::copy_from_slice(plain), codec);
+        let rest = encode_piece(
+            &mut out,
+            compress_piece(Bytes::copy_from_slice(plain), codec),
+        );
         [&out[..], &rest].concat().into()
     }
 
     #[test]
     fn an_uncompressed_piece_is_not_copied() {
         let (plain, mut out) = (Bytes::from(vec![b'x'; 5000]), Vec::new());
-        let rest = encode_piece(&mut out, plain.clone(), Codec::Plain);
+        let rest = encode_piece(&mut out, compress_piece(plain.clone(), Codec::Plain));
         assert_eq!(
             (out.len(), rest.as_ptr()),
             (PIECE_HEADER_SIZE, plain.as_ptr())
@@ -96,7 +109,7 @@ mod tests {
     fn a_piece_is_decoded_unchanged_with_every_codec() {
         for plain in [&b""[..], b"a", &[b'x'; 5000]] {
             for codec in [Codec::Plain, Codec::Lz4, Codec::Zstd] {
-                let piece = decode_piece(&kept(plain, codec), 5000);
+                let piece = parse_piece(&kept(plain, codec)).and_then(decompress_piece);
                 assert_eq!(piece.as_deref(), Some(plain));
             }
         }
@@ -113,15 +126,13 @@ mod tests {
 
     #[test]
     fn a_piece_with_a_wrong_length_is_none() {
-        assert_eq!(decode_piece(&kept(b"hello", Codec::Plain), 4), None);
-        assert_eq!(
-            decode_piece(&Bytes::from_static(&[1, 255, 255, 255, 255]), 100),
-            None
-        );
-        assert_eq!(
-            decode_piece(&Bytes::from_static(&[9, 0, 0, 0, 0]), 100),
-            None
-        );
-        assert_eq!(decode_piece(&Bytes::from_static(&[0, 0]), 100), None);
+        for stored in [
+            kept(&vec![0; CHUNK_SIZE + 1], Codec::Plain),
+            Bytes::from_static(&[1, 255, 255, 255, 255]),
+            Bytes::from_static(&[9, 0, 0, 0, 0]),
+            Bytes::from_static(&[0, 0]),
+        ] {
+            assert_eq!(parse_piece(&stored).and_then(decompress_piece), None);
+        }
     }
 }

@@ -9,7 +9,7 @@ mod record;
 
 use std::fmt;
 
-pub(crate) use body::{decode_piece, encode_piece};
+pub(crate) use body::{compress_piece, decode_piece, decompress_piece, encode_piece, parse_piece};
 pub(crate) use file::{
     ReadError, next_header, read_cached_record, read_header, read_preamble, read_record,
 };

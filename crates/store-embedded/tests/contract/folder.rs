@@ -37,10 +37,10 @@ async fn a_newer_format_is_refused_with_its_number() {
     closed_store(folder.path()).await;
     let format = folder.path().join("FORMAT");
     let text = fs::read_to_string(&format).unwrap();
-    fs::write(&format, text.replace("format 1", "format 5")).unwrap();
+    fs::write(&format, text.replace("format 1", "format 6")).unwrap();
     assert_refused(
         folder.path(),
-        "has format 5, this version supports formats up to 4; install the newer version",
+        "has format 6, this version supports formats up to 5; install the newer version",
     );
 }
 

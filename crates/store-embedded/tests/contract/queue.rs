@@ -151,7 +151,7 @@ async fn a_lost_format_file_is_restored_with_the_queue() {
     fs::remove_file(folder.path().join("FORMAT")).unwrap();
     assert_eq!(diagnose(folder.path()).unwrap(), Diagnosis::FormatLost);
     restore_format(folder.path()).unwrap();
-    assert!(format_of(folder.path()).contains("\nformat 4\n"));
+    assert!(format_of(folder.path()).contains("\nformat 5\n"));
     let test = TestStore::open(folder.path());
     assert!(queued(&test).await == before);
     test.store.close().await.unwrap();
