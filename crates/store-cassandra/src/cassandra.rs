@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, Clock, IdMinter, MessageId, NodeId, UnixTime};
+use cassmail_store::encryption::{Keyring, MailEncryption};
 use cassmail_store::queue::Queue;
 use cassmail_store::{Feature, Health, Store, StoreError, StoreFuture, StoreResult};
 use parking_lot::Mutex;
@@ -23,6 +24,7 @@ use crate::mail::bodies::BodyPins;
 use crate::mail::bucket_retirement::BucketRetirement;
 use crate::mail::bucket_rotation::BucketRotation;
 use crate::mail::buckets::CurrentBuckets;
+use crate::mail::current_key::CurrentKeyCache;
 use crate::mail::deferral::Deferral;
 use crate::mail::first_use::FirstUse;
 use crate::mail::location_cache::LocationCache;
@@ -89,6 +91,8 @@ pub(crate) struct Core {
     pub(crate) copy_permits: CopyPermits,
     /// For IDs of bodies, apart from those of messages.
     minter: Mutex<IdMinter>,
+    pub(crate) keyring: Keyring,
+    pub(crate) current_key: CurrentKeyCache,
     pub(crate) deferral: Deferral,
     pub(crate) queue: NodeQueue,
     pub(crate) upgrade: UpgradeState,
@@ -115,6 +119,7 @@ impl Cassandra {
     ) -> Result<Self, OpenError> {
         let core = Core::connect(connection, options).await?;
         core.watch_deferral().await;
+        core.watch_current_key().await;
         // Without it, mail for other servers is refused until the next look.
         if let Err(error) = core.observe_others().await {
             tracing::debug!(?error, "could not read which nodes live, will try again");
@@ -248,11 +253,17 @@ impl Core {
             locations: LocationCache::new(options.location_cache_capacity),
             retirement: BucketRetirement::default(),
             pins: BodyPins::default(),
-            membership: Membership::new(&options.data_center, [random()?, random()?]),
+            membership: Membership::new(
+                &options.data_center,
+                &options.keyring,
+                [random()?, random()?],
+            ),
             open_records: OpenRecords::default(),
             swept_nodes: SweptNodes::default(),
             copy_permits: CopyPermits::default(),
             minter: Mutex::new(IdMinter::new(NodeId::from_random(random()?))),
+            keyring: options.keyring.clone(),
+            current_key: CurrentKeyCache::default(),
             deferral: Deferral::default(),
             queue: NodeQueue::default(),
             upgrade: UpgradeState::default(),
@@ -379,6 +390,10 @@ impl Store for Cassandra {
         Some(self)
     }
 
+    fn encryption(&self) -> Option<&dyn MailEncryption> {
+        Some(self)
+    }
+
     fn health(&self) -> Health {
         if let Some(obstacle) = self.core.session.replicas.obstacle() {
             return Health::Unreachable(obstacle);
@@ -387,6 +402,11 @@ impl Store for Cassandra {
             let session = &self.core.session;
             let cause = session.availability.cause(session.replicas.needs_all());
             return Health::Unreachable(cause.to_owned());
+        }
+        if let Some(id) = self.core.missing_current_key() {
+            return Health::Unreachable(format!(
+                "new mail needs the key {id}, which is not in store.mail_key_file on this node"
+            ));
         }
         if self.core.is_full() {
             return Health::Full;

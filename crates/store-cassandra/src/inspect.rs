@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use cassmail_mail::MessageId;
+use cassmail_store::encryption::{BodyDecryptor, BodyEncryptor, Keyring};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
@@ -79,14 +80,18 @@ fn trash_row(octets: &[u8]) -> Option<Decoded> {
 }
 
 fn chunk(octets: &[u8]) -> Option<Decoded> {
+    let id = MessageId::from_key([0; 16]);
+    let mut decryptor = BodyDecryptor::new(&Keyring::default(), id);
     let mut rest = Bytes::copy_from_slice(octets);
     let mut read = Vec::new();
-    while let Some(frame) = frames::take(&mut rest).ok()? {
+    while let Some(frame) = frames::take(&mut rest, &mut decryptor).ok()? {
         read.push(frame);
     }
+
+    let mut encryptor = BodyEncryptor::in_clear(id);
     let mut encoded = Vec::new();
     for frame in &read {
-        frames::put(&mut encoded, frame, frames::Codec::Zstd);
+        encoded.extend(frames::encode(frame, frames::Codec::Zstd, &mut encryptor).ok()?);
     }
     let text = format!("{read:?}");
     let encoded = Some(encoded);
@@ -126,8 +131,8 @@ mod tests {
 
     #[test]
     fn valid_records_are_described_and_other_bytes_are_rejected() {
-        let mut octets = Vec::new();
-        frames::put(&mut octets, b"to be", frames::Codec::Zstd);
+        let mut encryptor = BodyEncryptor::in_clear(MessageId::from_key([0; 16]));
+        let octets = frames::encode(&"to be".into(), frames::Codec::Zstd, &mut encryptor).unwrap();
         let chunk = describe(StoredFormat::Chunk, &octets).unwrap();
         assert_eq!(chunk.encoded.as_deref(), Some(&octets[..]));
         assert!(chunk.text.contains("to be"), "{}", chunk.text);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Clock, IdMinter};
+use cassmail_store::encryption::Keyring;
 
 use crate::Encryption;
 
@@ -22,6 +23,8 @@ pub struct Options {
     pub password_source: Option<PasswordSource>,
     /// How connections are encrypted, if they are.
     pub encryption: Option<Encryption>,
+    /// The keys for encrypted mail.
+    pub keyring: Keyring,
     /// What to do when a node acknowledges writes before they are on its disk.
     pub commit_log: CommitLog,
     /// At most this many requests run at once; more wait.
@@ -76,6 +79,7 @@ impl Options {
             login: None,
             password_source: None,
             encryption: None,
+            keyring: Keyring::default(),
             commit_log: CommitLog::default(),
             in_flight: 256,
             location_cache_capacity: 100_000,

@@ -245,11 +245,12 @@ statements! {
     /// Where a sweep of a dead node begins.
     ReadMark: Read = "SELECT low_slot FROM spool_mark WHERE node = ?";
     /// Everywhere, since other data centers judge by it too.
-    PutBeat: Write = "INSERT INTO node (dc, node, addr, beat, version, sends, stopped, queue_role) \
-        VALUES (?, ?, ?, ?, ?, ?, ?, ?) USING TIMESTAMP ? AND TTL ?";
+    PutBeat: Write = "INSERT INTO node \
+        (dc, node, addr, beat, version, sends, stopped, queue_role, key_ids) \
+        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) USING TIMESTAMP ? AND TTL ?";
     /// One copy of the beats of one data center.
-    ReadNodes: Read = "SELECT node, addr, beat, version, sends, stopped, queue_role FROM node \
-        WHERE dc = ?";
+    ReadNodes: Read = "SELECT node, addr, beat, version, sends, stopped, queue_role, key_ids \
+        FROM node WHERE dc = ?";
 
     /// The first row of a message is the point of acceptance, after its due row; the next ones
     /// are changes. Each is written once.
@@ -483,8 +484,8 @@ statements! {
     HealQueueMarks: Heal = "SELECT token(node), node, low_slot, taken_by, done_slot \
         FROM outbound_mark WHERE token(node) > ? AND token(node) <= ? LIMIT ?";
     /// As above.
-    HealBeats: Heal = "SELECT token(dc), dc, node, addr, beat, version, sends, stopped, queue_role \
-        FROM node WHERE token(dc) > ? AND token(dc) <= ? LIMIT ?";
+    HealBeats: Heal = "SELECT token(dc), dc, node, addr, beat, version, sends, stopped, \
+        queue_role, key_ids FROM node WHERE token(dc) > ? AND token(dc) <= ? LIMIT ?";
     /// As above.
     HealDays: Heal = "SELECT token(day), day, id, entry FROM audit \
         WHERE token(day) > ? AND token(day) <= ? LIMIT ?";

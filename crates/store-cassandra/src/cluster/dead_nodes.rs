@@ -47,6 +47,10 @@ impl OtherNode {
         !self.last.has_stopped && self.silence < DEAD_NODE_TIMEOUT
     }
 
+    fn is_beating(&self) -> bool {
+        self.has_new_beat && self.is_living()
+    }
+
     fn update(&mut self, last: Heartbeat, passed: Duration) {
         if last.beat > self.last.beat {
             (self.silence, self.has_new_beat) = (Duration::ZERO, true);
@@ -135,8 +139,15 @@ impl OtherNodes {
 
     /// How many nodes were seen to write a heartbeat recently, in all data centers.
     pub(super) fn beating(&self) -> usize {
-        let is_beating = |other: &&OtherNode| other.has_new_beat && other.is_living();
-        self.known.values().filter(is_beating).count()
+        self.known
+            .values()
+            .filter(|other| other.is_beating())
+            .count()
+    }
+
+    /// Whether a node was seen to write a heartbeat recently, whatever its clock says.
+    pub(crate) fn is_beating(&self, node: Uuid) -> bool {
+        self.known.get(&node).is_some_and(OtherNode::is_beating)
     }
 
     /// Whether all nodes of a data center have been silent for this long.
@@ -232,6 +243,7 @@ mod tests {
             version: 3,
             role: Some(QueueRole::Send),
             has_stopped: false,
+            keys: [].into(),
         }
     }
 

@@ -8,8 +8,9 @@
 //! Every node reads all heartbeats every ten seconds. So the last heartbeat of a node that has left
 //! nothing to do is written once more, with a shorter time to live.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use cassmail_store::encryption::KeyId;
 use cassmail_store::{Feature, StoreResult};
 use futures_util::StreamExt;
 use futures_util::future::join;
@@ -28,8 +29,8 @@ pub(super) const BEAT: Verb = "write the heartbeat";
 
 /// The version that this program announces in its heartbeats. Each stands for what a program
 /// supports: the queue of mail for other servers (1), the options that senders ask for (2),
-/// and the schemas from 12 (3) to 22 (13).
-pub(crate) const VERSION: i32 = 13;
+/// and the schemas from 12 (3) to 23 (14).
+pub(crate) const VERSION: i32 = 14;
 
 /// From this version on, nodes search the queue for stranded messages.
 pub(crate) const QUEUE_WALK_VERSION: i32 = 3;
@@ -57,6 +58,8 @@ pub(crate) struct Heartbeat {
     pub(crate) role: Option<QueueRole>,
     /// Whether the node has stopped in an orderly way, or another node has found it dead.
     pub(crate) has_stopped: bool,
+    /// The IDs of the node's keys for mail.
+    pub(crate) keys: BTreeSet<KeyId>,
 }
 
 impl Heartbeat {
@@ -99,6 +102,8 @@ pub struct KnownNode {
     pub has_stopped: bool,
     /// Whether the node is this process.
     pub is_this: bool,
+    /// The IDs of the node's keys for mail.
+    pub keys: BTreeSet<KeyId>,
 }
 
 type BeatCells = (
@@ -109,6 +114,7 @@ type BeatCells = (
     Option<bool>,
     Option<bool>,
     Option<i8>,
+    Option<Vec<u8>>,
 );
 
 impl Core {
@@ -142,6 +148,7 @@ impl Core {
             version: last.version,
             has_stopped: last.has_stopped,
             is_this: last.node == own.node,
+            keys: last.keys,
         });
         Ok(known.collect())
     }
@@ -242,6 +249,7 @@ impl Core {
         ttl: i32,
         deadline: Deadline,
     ) -> StoreResult<()> {
+        let key_ids: Vec<u8> = last.keys.iter().flat_map(|id| id.0).collect();
         let write = |copy: &'static str| {
             let row = row![
                 format!("{}{copy}", last.center),
@@ -252,6 +260,7 @@ impl Core {
                 last.role == Some(QueueRole::Send),
                 last.has_stopped,
                 last.role.map(QueueRole::to_cell),
+                &key_ids[..],
                 at,
                 ttl,
             ];
@@ -282,7 +291,8 @@ impl Core {
 
 /// Decodes a row; none if its heartbeat has expired.
 fn decode(center: &str, cells: &BeatCells) -> Option<Heartbeat> {
-    let &(node, _, beat, version, sends, stopped, role) = cells;
+    let &(node, _, beat, version, sends, stopped, role, ref key_ids) = cells;
+    let (key_ids, _) = key_ids.as_deref().unwrap_or_default().as_chunks();
     Some(Heartbeat {
         node,
         center: center.to_owned(),
@@ -293,6 +303,7 @@ fn decode(center: &str, cells: &BeatCells) -> Option<Heartbeat> {
             _ => role.map(QueueRole::from_cell),
         },
         has_stopped: stopped == Some(true),
+        keys: key_ids.iter().copied().map(KeyId).collect(),
     })
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Moment, NodeId};
+use cassmail_store::encryption::Keyring;
 use cassmail_store::{StoreResult, Timeout};
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -20,6 +21,7 @@ use crate::cluster::heartbeats::{BEAT, Heartbeat, NodeEnd, VERSION};
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::{Verb, unexpected_answer};
+use crate::mail::current_key::ClockReading;
 use crate::queue::duty::QueueRole;
 use crate::rows::octets;
 
@@ -49,6 +51,7 @@ pub(crate) struct Membership {
 
 struct State {
     node: Uuid,
+    keyring: Keyring,
     /// The role in the queue; none in a command.
     role: Option<QueueRole>,
     /// The last readings of both clocks, the wall clock in milliseconds.
@@ -79,10 +82,13 @@ pub(crate) struct NodeSlot {
 }
 
 impl Membership {
-    pub(crate) fn new(data_center: &str, random: [u64; 2]) -> Self {
+    pub(crate) fn new(data_center: &str, keyring: &Keyring, random: [u64; 2]) -> Self {
         Self {
             data_center: data_center.to_owned(),
-            state: Mutex::new(State::new(node_of(random))),
+            state: Mutex::new(State {
+                keyring: keyring.clone(),
+                ..State::new(node_of(random))
+            }),
         }
     }
 
@@ -174,6 +180,7 @@ impl State {
     fn new(node: Uuid) -> Self {
         Self {
             node,
+            keyring: Keyring::default(),
             role: None,
             clocks: None,
             last_beat: None,
@@ -191,6 +198,7 @@ impl State {
             version: VERSION,
             role: self.role,
             has_stopped: false,
+            keys: self.keyring.ids(),
         }
     }
 
@@ -308,14 +316,16 @@ impl Core {
 
     /// Reads the heartbeats of the other nodes.
     pub(crate) async fn observe_others(&self) -> StoreResult<()> {
-        let began = self.clock().now();
+        let began = ClockReading::of(self.clock());
         let mut beats = self.read_beats(ConsistencyProfile::Read, OBSERVE).await?;
         self.report_older_nodes(&beats);
+        self.note_announced_keys(&beats, began);
+
         self.membership.with(|state| {
             beats.retain(|last| last.node != state.node);
             // Whatever keeps this node from writing heartbeats may keep the others from it, too.
-            let counts_silence = !state.is_fenced(began);
-            state.others.observe(beats, began, counts_silence);
+            let counts_silence = !state.is_fenced(began.monotonic);
+            state.others.observe(beats, began.monotonic, counts_silence);
             state.writers = octets(state.others.beating()).saturating_add(1);
         });
         Ok(())

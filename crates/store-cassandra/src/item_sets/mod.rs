@@ -15,6 +15,7 @@ mod stored_set;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cassmail_store::directory::Author;
+use cassmail_store::encryption::KeyState;
 use cassmail_store::sets::ItemSet;
 use cassmail_store::{Feature, ItemSets, Items, ReadScope, StoreFuture, StoreResult};
 
@@ -93,7 +94,11 @@ impl ItemSets for Cassandra {
     fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
         self.core
             .carry_out(set.change_verb(), move |core| async move {
-                core.put_items(&set, changes).await
+                core.put_items(&set, changes).await?;
+                if set == ItemSet::MailKeys {
+                    core.refresh_current_key().await;
+                }
+                Ok(())
             })
     }
 
@@ -112,6 +117,15 @@ impl ItemSets for Cassandra {
 }
 
 impl Core {
+    /// Reads the IDs of the keys for mail, also while the store is crowded.
+    pub(crate) async fn read_key_state(&self) -> StoreResult<KeyState> {
+        let set = ItemSet::MailKeys;
+        let stored = self
+            .read_set(&set, ConsistencyProfile::Read, set.read_verb())
+            .await?;
+        Ok(KeyState::decode(&stored.items()))
+    }
+
     /// Reads the cell before the rows: it is marked only after its items are in the rows.
     async fn read_set(
         &self,
@@ -156,7 +170,11 @@ impl Core {
     }
 
     async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
-        let fallback = Fallback::Allowed;
+        let fallback = match set {
+            // A data center that missed the change would continue to write in clear.
+            ItemSet::MailKeys => Fallback::Refused,
+            _ => Fallback::Allowed,
+        };
         if !set.kind().is_rewritten {
             let now = self.later_than(None);
             return self.write_rows(set, &changes, now, fallback).await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Address, MessageId};
+use cassmail_store::encryption::{BodyDecryptor, KeyId};
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
 use futures_util::future::try_join;
 use parking_lot::Mutex;
@@ -295,6 +296,34 @@ impl Core {
         }
     }
 
+    /// The ID of the key of a body in a mailbox or the trash; none if it is in clear, or gone.
+    pub(crate) async fn key_of(
+        &self,
+        verb: Verb,
+        account: AccountId,
+        location: MessageLocation,
+    ) -> StoreResult<Option<KeyId>> {
+        if let Body::Chunks { blob, .. } = location.body {
+            return self.key_of_chunks(verb, blob).await;
+        }
+        for level in LEVELS {
+            if let Some(inline) = self.inline(level, verb, account, location).await? {
+                return Ok(frames::key_id(inline.octets.into()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The ID of the key of a body in chunks; none if it is in clear, or gone.
+    pub(crate) async fn key_of_chunks(
+        &self,
+        verb: Verb,
+        blob: MessageId,
+    ) -> StoreResult<Option<KeyId>> {
+        let head = self.head(verb, blob).await?;
+        Ok(head.and_then(|head| frames::key_id(head.octets.into())))
+    }
+
     /// Deletes the chunks of a body that is not needed, when its last reader has ended.
     pub(crate) async fn drop_chunks(
         &self,
@@ -374,6 +403,7 @@ struct FrameReader {
     further: Option<FurtherChunks>,
     hash: Vec<u8>,
     so_far: Box<Xxh3>,
+    decryptor: BodyDecryptor,
     /// The next frame: the last one is returned only if the hash of the whole body is right.
     waiting: Option<Bytes>,
     has_ended: bool,
@@ -395,6 +425,10 @@ impl FrameReader {
         hash: Vec<u8>,
         further: Option<FurtherChunks>,
     ) -> Self {
+        let id = match read_for {
+            ReadFor::Mailbox(_, location) => location.id,
+            ReadFor::Queue(id) => id,
+        };
         Self {
             core: Arc::clone(core),
             read_for,
@@ -402,6 +436,7 @@ impl FrameReader {
             further,
             hash,
             so_far: Box::new(Xxh3::new()),
+            decryptor: BodyDecryptor::new(&core.keyring, id),
             waiting: None,
             has_ended: false,
         }
@@ -455,7 +490,8 @@ impl FrameReader {
 
     async fn next_frame(&mut self) -> StoreResult<Option<Bytes>> {
         loop {
-            let frame = frames::take(&mut self.chunk).map_err(|error| corrupt(READ, error))?;
+            let frame = frames::take(&mut self.chunk, &mut self.decryptor)
+                .map_err(|error| error.into_store_error(READ))?;
             if let Some(frame) = frame {
                 self.so_far.update(&frame);
                 return Ok(Some(frame));
@@ -476,9 +512,8 @@ impl FrameReader {
         let next = self.next_frame().await?;
         if next.is_none() {
             self.has_ended = true;
-            if self.so_far.digest128().to_be_bytes()[..] != self.hash[..] {
-                return Err(corrupt(READ, frames::Damaged));
-            }
+            frames::check_hash(&self.decryptor, self.so_far.digest128(), &self.hash)
+                .map_err(|error| error.into_store_error(READ))?;
         }
         Ok(std::mem::replace(&mut self.waiting, next))
     }

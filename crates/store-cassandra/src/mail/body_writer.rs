@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MessageId};
+use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{ErrorKind, Feature, Reason, StoreError, StoreResult};
 use tokio::task::{JoinError, JoinSet};
 use xxhash_rust::xxh3::Xxh3;
@@ -39,6 +40,7 @@ pub(super) struct BodyWriter {
     /// The key of the chunks: the message ID, or a new ID if the message ID may have been used.
     pub(super) blob: MessageId,
     pub(super) transfer: Transfer,
+    pub(super) encryptor: BodyEncryptor,
     /// Bytes that are in no frame yet.
     plain: Vec<u8>,
     /// Frames that are in no chunk yet.
@@ -56,7 +58,12 @@ pub(super) struct BodyWriter {
 }
 
 impl BodyWriter {
-    pub(super) fn new(core: &Arc<Core>, id: MessageId, used: IdUse) -> Self {
+    pub(super) fn new(
+        core: &Arc<Core>,
+        id: MessageId,
+        used: IdUse,
+        encryptor: BodyEncryptor,
+    ) -> Self {
         let blob = match used {
             IdUse::First => id,
             IdUse::Perhaps => core.mint(),
@@ -66,6 +73,7 @@ impl BodyWriter {
             id,
             blob,
             transfer: Transfer::new(&core.session, Priority::Mail),
+            encryptor,
             plain: Vec::new(),
             frames: Vec::new(),
             head_frames: None,
@@ -82,8 +90,23 @@ impl BodyWriter {
         self.plain.capacity()
     }
 
+    /// The hash of the complete body, as it is stored.
     pub(super) fn hash(&self) -> [u8; 16] {
-        self.hash.digest128().to_be_bytes()
+        let plain = self.hash.digest128();
+        // An empty body has no frame that could name a key, and nothing to hide.
+        if self.size == 0 {
+            return plain.to_be_bytes();
+        }
+        self.encryptor.stored_hash(plain).to_be_bytes()
+    }
+
+    /// Whether a stored hash is that of the complete body, under any key.
+    pub(super) fn has_hash(&self, stored: &[u8]) -> bool {
+        let plain = self.hash.digest128();
+        stored
+            .try_into()
+            .map(u128::from_be_bytes)
+            .is_ok_and(|stored| self.core.keyring.is_same_hash(self.id, plain, stored))
     }
 
     /// The frames of a complete body, if it is small enough to be stored inline.
@@ -137,8 +160,11 @@ impl BodyWriter {
         } else {
             Codec::Lz4
         };
-        let mut frame = Vec::new();
-        frames::put(&mut frame, &std::mem::take(&mut self.plain), codec);
+        let mut frame = frames::encode(
+            &std::mem::take(&mut self.plain).into(),
+            codec,
+            &mut self.encryptor,
+        )?;
         self.stored_size += octets(frame.len());
 
         if self.frames.len() + frame.len() <= MAX_CHUNK_SIZE {

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, MessageId, Moment, Owner, Stored, Uidl};
+use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
     delivered_size, delivered_surrogate_size,
@@ -70,13 +71,13 @@ pub(crate) struct IncomingMessage {
 }
 
 impl IncomingMessage {
-    pub(crate) fn new(core: &Arc<Core>, id: MessageId) -> Self {
+    pub(crate) fn new(core: &Arc<Core>, id: MessageId, encryptor: BodyEncryptor) -> Self {
         let used = core.first_use.record(id);
         Self {
             core: Arc::clone(core),
             id,
             used,
-            body: BodyWriter::new(core, id, used),
+            body: BodyWriter::new(core, id, used, encryptor),
             has_hole: false,
         }
     }
@@ -107,6 +108,8 @@ impl Commit {
     /// Accepts the message for those of its owners that exist, and for other servers.
     async fn run(mut self, mut delivery: Delivery, used: IdUse) -> StoreResult<()> {
         self.body.finish().await?;
+        self.body.encryptor.encrypt_prepended(&mut delivery)?;
+
         let core = Arc::clone(&self.core);
         let _lock = match used {
             // A check of the queue may find the message before it is listed there.
@@ -280,7 +283,7 @@ impl Commit {
         let Some(log) = self.core.read_log(COMMIT, self.id).await? else {
             return Ok(false);
         };
-        if log.message.hash == self.body.hash() {
+        if self.body.has_hash(&log.message.hash) {
             self.core.resolve_now(self.id).await?;
             return Ok(true);
         }
@@ -302,7 +305,7 @@ impl Commit {
         if found
             .iter()
             .flatten()
-            .any(|(_, hash)| *hash != self.body.hash())
+            .any(|(_, hash)| !self.body.has_hash(hash))
         {
             return Err(StoreError::new(ErrorKind::Conflict, COMMIT));
         }

@@ -43,7 +43,8 @@ impl Maildrops for Cassandra {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(BEGIN)?;
             self.core.refuse_if_full(BEGIN)?;
-            let message = IncomingMessage::new(&self.core, id);
+            let encryptor = self.core.encryptor(id).await?;
+            let message = IncomingMessage::new(&self.core, id, encryptor);
             Ok(Box::new(message) as Box<dyn MessageWriter>)
         })
     }

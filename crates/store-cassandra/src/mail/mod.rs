@@ -8,6 +8,7 @@ mod body_writer;
 pub(crate) mod bucket_retirement;
 pub(crate) mod bucket_rotation;
 pub(crate) mod buckets;
+pub(crate) mod current_key;
 pub(crate) mod deferral;
 pub(crate) mod delivery;
 pub(crate) mod envelope;

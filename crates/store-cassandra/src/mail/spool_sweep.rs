@@ -268,6 +268,7 @@ mod tests {
             version: 3,
             role: None,
             has_stopped: false,
+            keys: [].into(),
         };
         let (swept, at) = (SweptNodes::default(), |seconds| {
             Moment(Duration::from_secs(seconds))

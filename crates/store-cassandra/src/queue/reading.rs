@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{EntryId, MessageId};
+use cassmail_store::encryption::{KeyId, decrypt_prepended};
 use cassmail_store::queue::{QueueEntry, QueuedBody};
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 use scylla::deserialize::row::DeserializeRow;
@@ -14,6 +15,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Reach;
 use crate::mail::bodies::LEVELS;
+use crate::mail::frames;
 use crate::mail::listing::Body;
 use crate::queue::encoding::decode;
 use crate::queue::log::MessageLog;
@@ -147,10 +149,24 @@ impl Core {
             Body::Chunks { blob, count, .. } => self.queued_chunks(OPEN, id, blob, count).await?,
         };
         let remote = message.delivery.remote.as_deref();
-        let (skipped, prepended) = remote.map_or((0, Bytes::new()), |remote| {
-            (remote.skipped, Bytes::copy_from_slice(&remote.prepended))
-        });
+        let skipped = remote.map_or(0, |remote| remote.skipped);
+        let prepended = remote.map_or(&[][..], |remote| &remote.prepended);
+        let prepended = decrypt_prepended(&self.keyring, id, prepended)
+            .map_err(|error| error.into_store_error(OPEN))?;
         Ok(Box::new(QueuedBody::new(body, skipped, prepended)))
+    }
+
+    /// The ID of the key of a queued body; none if it is in clear, or gone.
+    pub(crate) async fn key_of_queued(&self, log: &MessageLog) -> StoreResult<Option<KeyId>> {
+        if let Body::Chunks { blob, .. } = log.message.body {
+            return self.key_of_chunks(OPEN, blob).await;
+        }
+        match self.queued_frames(log.id, log.first).await {
+            Err(error) if matches!(error.kind(), ErrorKind::Missing | ErrorKind::Corrupt) => {
+                Ok(None)
+            }
+            result => result.map(frames::key_id),
+        }
     }
 
     /// The frames of a small body, if any replica has them.

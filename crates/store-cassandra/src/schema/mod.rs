@@ -48,7 +48,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 22] = [
+pub(crate) const FILES: [SchemaFile; 23] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -136,6 +136,10 @@ pub(crate) const FILES: [SchemaFile; 22] = [
     SchemaFile {
         name: "0022_large_clusters.cql",
         text: include_str!("0022_large_clusters.cql"),
+    },
+    SchemaFile {
+        name: "0023_encryption.cql",
+        text: include_str!("0023_encryption.cql"),
     },
 ];
 

@@ -135,10 +135,9 @@ impl Core {
             return Ok(None);
         }
         let nodes = self.known_nodes(READ_VERSIONS).await?;
-        let older = nodes.iter().find(|node| {
-            let is_alive = !node.has_stopped && self.age_of_heartbeat(node) < MAX_HEARTBEAT_AGE;
-            is_alive && node.version < QUEUE_VERSION
-        });
+        let older = nodes
+            .iter()
+            .find(|node| self.is_running(node) && node.version < QUEUE_VERSION);
         if let Some(node) = older {
             let (id, center) = (node.id, &node.data_center);
             let reason = format!("node {id} in {center} runs such a version; upgrade it first");
@@ -147,6 +146,15 @@ impl Core {
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         self.keep_out_nodes_without_queue(deadline).await?;
         Ok(None)
+    }
+
+    /// Whether a node has written a heartbeat recently, and has not stopped since.
+    pub(crate) fn is_running(&self, node: &KnownNode) -> bool {
+        // The age alone would miss a node whose clock is slow.
+        let is_beating = self
+            .membership
+            .of_others(|others| others.is_beating(node.id));
+        !node.has_stopped && (is_beating || self.age_of_heartbeat(node) < MAX_HEARTBEAT_AGE)
     }
 
     /// The age of the last heartbeat of a node, by the clock of this machine.
@@ -228,6 +236,7 @@ mod tests {
                     version,
                     role: None,
                     has_stopped: false,
+                    keys: [].into(),
                 })
             })
         };

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId};
 use cassmail_store::StoreResult;
+use cassmail_store::encryption::{BodyDecryptor, KeyId, PieceError};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 use xxhash_rust::xxh3::Xxh3;
@@ -68,6 +69,8 @@ struct BucketResult {
     counts: Vec<(Count, u64)>,
     findings: Vec<Finding>,
     fixes: Vec<BucketFix>,
+    /// The key of each encrypted message.
+    keys: Vec<KeyId>,
 }
 
 /// A change that follows from a check.
@@ -128,6 +131,7 @@ impl Run<'_> {
             for finding in result.findings {
                 self.report.find(finding);
             }
+            self.report.count_keys(result.keys);
             for fix in result.fixes {
                 match fix {
                     BucketFix::List(..) | BucketFix::ListTrash(..) | BucketFix::Revive(_) => {
@@ -321,9 +325,17 @@ impl Checker<'_> {
         result.count(Count::Trashed, entries);
         let mut days = BTreeSet::new();
         for cells in &bucket.trash {
-            match trash::decode(bucket.id, cells.clone()) {
-                Ok(row) => drop(days.insert(trash::day_of(row.times.kept_until))),
-                Err(_) => result.find_in(Count::Unreadable, bucket),
+            let Ok(row) = trash::decode(bucket.id, cells.clone()) else {
+                result.find_in(Count::Unreadable, bucket);
+                continue;
+            };
+            days.insert(trash::day_of(row.times.kept_until));
+            if self.counts_keys {
+                let key = self
+                    .core
+                    .key_of(SCRUB, account, row.listed.location)
+                    .await?;
+                result.keys.extend(key);
             }
         }
         for day in days {
@@ -579,7 +591,12 @@ impl Checker<'_> {
             ConsistencyProfile::Read,
             ConsistencyProfile::Proof,
         ] {
-            if self.verifies(level, bucket, listed.location).await? {
+            let mut decryptor = BodyDecryptor::new(&self.core.keyring, listed.location.id);
+            if self
+                .verifies(level, bucket, listed.location, &mut decryptor)
+                .await?
+            {
+                result.keys.extend(decryptor.key_id());
                 result.count(Count::Verified, 1);
                 return Ok(true);
             }
@@ -591,11 +608,13 @@ impl Checker<'_> {
         Ok(false)
     }
 
+    /// Whether a body is intact. Without its key, only the sums of the frames are verified.
     async fn verifies(
         &self,
         level: ConsistencyProfile,
         bucket: &ScannedBucket,
         location: MessageLocation,
+        decryptor: &mut BodyDecryptor,
     ) -> StoreResult<bool> {
         let count = match location.body {
             Body::Inline => 1,
@@ -612,14 +631,15 @@ impl Checker<'_> {
             }
             let mut rest = Bytes::from(octets);
             loop {
-                match frames::take(&mut rest) {
+                match frames::take(&mut rest, decryptor) {
                     Ok(Some(frame)) => whole.update(&frame),
                     Ok(None) => break,
-                    Err(frames::Damaged) => return Ok(false),
+                    Err(PieceError::MissingKey(_)) => {}
+                    Err(PieceError::Damaged) => return Ok(false),
                 }
             }
         }
-        Ok(whole.digest128().to_be_bytes()[..] == expected[..])
+        Ok(frames::check_hash(decryptor, whole.digest128(), &expected) != Err(PieceError::Damaged))
     }
 
     /// Checks for bodies without a row. Both are written in one mutation and deleted in one.

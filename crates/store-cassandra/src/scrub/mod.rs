@@ -33,6 +33,7 @@
 mod bodies;
 mod directories;
 mod healing;
+mod key_counts;
 mod maildrops;
 mod names;
 mod position;
@@ -335,6 +336,7 @@ impl<'a> Run<'a> {
             self.position.next_walk();
             self.save().await?;
         }
+        self.save_key_counts().await;
         self.report.end = ScrubEnd::Finished;
         Ok(())
     }

@@ -171,6 +171,7 @@ impl Run<'_> {
     /// Where this run begins, with what was counted up to there.
     pub(super) async fn find_begin(&mut self) -> Result<(), ScrubError> {
         type ScrubCells = (Option<String>, Option<i64>);
+        self.begin_key_counts().await?;
         if self.options.effect == Effect::DryRun {
             return Ok(());
         }

@@ -20,9 +20,15 @@ impl Run<'_> {
         core.observe_others().await?;
         core.membership.judge_by_wall_clock(core.wall_millis());
         let (mut check, mut judged) = (CustodyCheck::new(core), Vec::new());
+        let mut keys = Vec::new();
         for stored in &open {
             judged.push((stored.log.id, check.of(&stored.log).await?));
+            if self.report.key_counts.is_some() {
+                keys.extend(core.key_of_queued(&stored.log).await?);
+            }
         }
+        self.report.count_keys(keys);
+
         let sender = self.living_sender();
         for (id, custody) in judged {
             self.report.add(Count::Queued, 1);

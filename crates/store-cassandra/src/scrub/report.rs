@@ -4,10 +4,14 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{AccountId, MessageId, UnixTime};
+use cassmail_store::encryption::{KeyCounts, KeyId};
 
 /// At most this many findings are kept in full, the latest ones; all are counted.
 const MAX_FINDINGS: usize = 1000;
+
+/// The name under which the beginning of the count of keys is stored. A line for each key follows.
+const KEYS_COUNTED_SINCE: &str = "keys_counted_since";
 
 /// What a number means for its reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -249,6 +253,8 @@ pub enum ScrubEnd {
 pub struct ScrubReport {
     /// How it ended.
     pub end: ScrubEnd,
+    /// The messages of each key; none unless bodies are verified and encryption was ever on.
+    pub key_counts: Option<KeyCounts>,
     counts: Vec<u64>,
     findings: VecDeque<Finding>,
 }
@@ -257,6 +263,7 @@ impl Default for ScrubReport {
     fn default() -> Self {
         Self {
             end: ScrubEnd::default(),
+            key_counts: None,
             counts: vec![0; Count::ALL.len()],
             findings: VecDeque::new(),
         }
@@ -301,6 +308,15 @@ impl ScrubReport {
         }
     }
 
+    /// Counts one message for each of these keys.
+    pub(crate) fn count_keys(&mut self, keys: Vec<KeyId>) {
+        if let Some(counts) = &mut self.key_counts {
+            for id in keys {
+                *counts.messages.entry(id).or_default() += 1;
+            }
+        }
+    }
+
     /// Counts a finding, keeps it in full, and logs it.
     pub(crate) fn find(&mut self, finding: Finding) {
         self.add(finding.count, 1);
@@ -320,9 +336,16 @@ impl ScrubReport {
     pub(crate) fn encode(&self) -> String {
         let named = Count::ALL.iter().zip(&self.counts);
         let named = named.filter(|(_, number)| **number > 0);
-        let lines: Vec<_> = named
+        let mut lines: Vec<_> = named
             .map(|(count, number)| format!("{} {number}\n", count.key()))
             .collect();
+
+        if let Some(counts) = &self.key_counts {
+            lines.push(format!("{KEYS_COUNTED_SINCE} {}\n", counts.began_at));
+            for (id, messages) in &counts.messages {
+                lines.push(format!("{id} {messages}\n"));
+            }
+        }
         lines.concat()
     }
 }
@@ -337,9 +360,16 @@ impl FromStr for ScrubReport {
             let Some((key, number)) = line.split_once(' ') else {
                 continue;
             };
-            let count = Count::ALL.iter().find(|count| count.key() == key);
-            if let (Some(&count), Ok(number)) = (count, number.parse()) {
+            let Ok(number) = number.parse() else {
+                continue;
+            };
+
+            if let Some(&count) = Count::ALL.iter().find(|count| count.key() == key) {
                 report.add(count, number);
+            } else if key == KEYS_COUNTED_SINCE {
+                report.key_counts = Some(KeyCounts::new(UnixTime::from_micros(number)));
+            } else if let (Some(counts), Ok(id)) = (&mut report.key_counts, key.parse()) {
+                counts.messages.insert(id, number);
             }
         }
         Ok(report)

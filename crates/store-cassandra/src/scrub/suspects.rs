@@ -63,6 +63,8 @@ pub(super) enum SuspicionState {
 pub(super) struct Checker<'a> {
     pub(super) core: &'a std::sync::Arc<Core>,
     pub(super) options: super::Options,
+    /// Whether the messages of each key are counted.
+    pub(super) counts_keys: bool,
 }
 
 impl Checker<'_> {
@@ -103,6 +105,7 @@ impl<'a> Run<'a> {
         Checker {
             core: self.core,
             options: self.options,
+            counts_keys: self.report.key_counts.is_some(),
         }
     }
 

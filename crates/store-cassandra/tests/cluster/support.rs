@@ -130,7 +130,7 @@ const DELETED_BY_THE_CLOCK: [&str; 4] = [
 ];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 22;
+pub(crate) const SCHEMA: usize = 23;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")
