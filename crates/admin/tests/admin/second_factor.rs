@@ -168,6 +168,7 @@ async fn a_used_recovery_code_stays_used_in_a_copy_of_the_store() {
     let options = CopyOptions {
         max_concurrent: 1,
         timeout: Timeout(DAY),
+        now: cassmail_mail::UnixTime::from_secs(0),
     };
     let progress = Progress::default();
     copy(&source, &target, options, &progress).await.unwrap();

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use cassmail_mail::UnixTime;
+use cassmail_net::ProcessClock;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::copy_store::{CopyStore, open_for_copy};
@@ -159,6 +161,7 @@ async fn copy_until_interrupted(
     let options = CopyOptions {
         max_concurrent: MAX_CONCURRENT_MESSAGES,
         timeout: Timeout(Duration::from_mins(1)),
+        now: UnixTime::from_micros(ProcessClock::system().wall_micros()),
     };
     let progress = Progress::default();
     let bar = CopyProgressBar::new(&progress);
@@ -176,8 +179,8 @@ async fn copy_until_interrupted(
 }
 
 fn ended_early(error: CopyError) -> Failure {
-    if let CopyError::Refused(why) = error {
-        return Failure::failed(why);
+    if let CopyError::Refused(_) | CopyError::Keys(_) = error {
+        return Failure::failed(error);
     }
     let again = "copy failed; run the same command again to continue";
     Failure::unavailable(anyhow::Error::new(error).context(again))

@@ -130,6 +130,7 @@ impl History {
         let options = CopyOptions {
             max_concurrent: 4,
             timeout: STORE_TIMEOUT,
+            now: UnixTime::from_secs(0),
         };
         copy_pass(
             &self.store,

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
-use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
+use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::{
     Delivery, EntryId, MessageId, Needs, QueueHint, QueuePart, RecipientResult, RemoteDelivery,
     RemoteReply, ReversePath, SenderOptions, UnixTime,
 };
 use cassmail_store::copy::{
-    CopyError, CopyOptions, CopyPass, CopyReport, PassRefusal, Progress, clear_mark, copy_pass,
+    CopyError, CopyFault, CopyOptions, CopyPass, CopyReport, PassRefusal, Progress, clear_mark,
+    copy_pass,
 };
+use cassmail_store::encryption::KeyId;
 use cassmail_store::queue::{Attempt, EntryState};
-use cassmail_store::{ErrorKind, MemoryStore, Store};
+use cassmail_store::{ErrorKind, MemoryStore, Reason, Store};
 use cassmail_store_embedded::{Embedded, Options};
 
 use crate::contents::StoreContents;
@@ -112,6 +114,7 @@ async fn the_last_pass_reads_back_only_what_it_writes_and_clears_the_mark() {
     let options = CopyOptions {
         max_concurrent: 1,
         timeout: STORE_TIMEOUT,
+        now: UnixTime::from_secs(0),
     };
     let before = StoreContents::of(&*target).await.messages() as u64;
     let last = source.pass(true);
@@ -262,4 +265,26 @@ async fn only_the_last_pass_brings_the_queue_and_held_mail_stays_held() {
     let report = source.copy(&target, source.pass(true)).await.unwrap();
     assert_eq!((report.queued, report.faults), (2, Vec::new()));
     assert_eq!(entries(&target).await, entries(&source.store).await);
+}
+
+#[tokio::test]
+async fn a_queue_entry_without_its_key_is_named_and_the_others_are_copied() {
+    let (mut source, first) = with_queue().await;
+    let target = memory();
+    source.copy(&target, source.pass(false)).await.unwrap();
+
+    let key = KeyId([7; 4]);
+    let script = Script::new();
+    let missing_key = ErrorKind::Unavailable(Reason::MissingKey(key));
+    script.fail(
+        At::Nth(Verb::OpenQueued, 1),
+        InjectedFault::Before(missing_key),
+    );
+    source.store = Arc::new(FaultyStore::new(source.store, &script));
+
+    let last = source.pass(true);
+    let report = source.copy(&target, last).await.unwrap();
+    assert_eq!(report.faults, [CopyFault::QueuedWithoutKey(first, key)]);
+    let copied = target.queue().unwrap().due(None, last.as_of, 10).await;
+    assert_eq!(copied.unwrap().len(), 1);
 }

@@ -33,6 +33,7 @@ pub(crate) async fn copied_to(
     let options = CopyOptions {
         max_concurrent: 4,
         timeout: STORE_TIMEOUT,
+        now: UnixTime::from_secs(0),
     };
     copy(source, target, options, &Progress::default()).await
 }

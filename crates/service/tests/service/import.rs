@@ -213,6 +213,7 @@ async fn a_copy_of_the_store_knows_which_imported_messages_were_removed() {
     let options = CopyOptions {
         max_concurrent: 1,
         timeout: Timeout(Duration::from_secs(1)),
+        now: UnixTime::from_secs(0),
     };
     let copied = copy(&node.store, &target, options, &Progress::default()).await;
     assert_eq!(copied.unwrap().faults, []);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId};
 use tokio::task::JoinSet;
 
-use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, transfer};
+use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, missing_key, transfer};
 use super::{Copier, CopyError, CopyFault, MessageFault};
 use crate::{Reason, Store, StoreError, StoreResult};
 
@@ -42,7 +42,7 @@ enum CopyState {
     /// The target has it already, or may have it.
     Unread,
     /// The source cannot read it.
-    Damaged,
+    Unreadable(MessageFault),
 }
 
 /// A message whose body has to be compared between source and target.
@@ -64,7 +64,7 @@ impl BodyCheck {
     ) -> Result<Option<MessageFault>, CopyError> {
         let source_checksum = match self.state {
             CopyState::Written(checksum) => Some(checksum),
-            CopyState::Unread | CopyState::Damaged => {
+            CopyState::Unread | CopyState::Unreadable(_) => {
                 checksum_of(source.open(account, self.source_id))
                     .await
                     .map_err(CopyError::Source)?
@@ -160,7 +160,7 @@ impl Copier<'_> {
         let mut missing = Vec::new();
         for (at, entry) in wanted.iter().enumerate() {
             let what = how(entry);
-            let is_readable = !matches!(states[at], CopyState::Damaged);
+            let is_readable = !matches!(states[at], CopyState::Unreadable(_));
             if is_readable && listed.id_of(what.account, entry).is_none() {
                 missing.push((at, what));
             }
@@ -184,7 +184,7 @@ impl Copier<'_> {
                     CopyState::Written(checksum)
                 }
                 TransferOutcome::Refused => CopyState::Unread,
-                TransferOutcome::Damaged => CopyState::Damaged,
+                TransferOutcome::Unreadable(fault) => CopyState::Unreadable(fault),
             };
         })
         .await?;
@@ -232,7 +232,7 @@ impl Copier<'_> {
 
             let Some(target_id) = listed.id_of(account, entry) else {
                 let fault = match state {
-                    CopyState::Damaged => MessageFault::DamagedAtSource,
+                    CopyState::Unreadable(fault) => fault,
                     CopyState::Written(_) | CopyState::Unread => MessageFault::NotListed,
                 };
                 faults.insert(index, fault);
@@ -241,7 +241,7 @@ impl Copier<'_> {
 
             match state {
                 CopyState::Written(_) => report.messages += 1,
-                CopyState::Unread | CopyState::Damaged => report.present += 1,
+                CopyState::Unread | CopyState::Unreadable(_) => report.present += 1,
             }
             report.renamed += u64::from(target_id != entry.id);
 
@@ -271,7 +271,12 @@ impl Copier<'_> {
             let source = Arc::clone(self.source);
             let target = Arc::clone(self.target);
             async move {
-                let fault = check.find_fault(&*source, &*target, account).await?;
+                let fault = check
+                    .find_fault(&*source, &*target, account)
+                    .await
+                    .or_else(|error| {
+                        missing_key(error).map(|key| Some(MessageFault::MissingKey(key)))
+                    })?;
                 Ok((check.index, fault))
             }
         });

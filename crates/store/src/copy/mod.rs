@@ -14,10 +14,13 @@
 //! stays, the mail of the address is not copied, and it is reported: see [`CopyReport::faults`].
 //! [`copy_pass`] also changes and removes, until the target is like the source (`passes.rs`).
 //!
+//! Encrypted mail is decrypted, and encrypted anew by the target (`encryption.rs`).
+//!
 //! The audit log is not copied: it tells what was done on the old store. The source must not change
 //! meanwhile.
 
 mod addresses;
+mod encryption;
 mod maildrop;
 mod passes;
 mod progress;
@@ -28,11 +31,13 @@ mod transfer;
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address};
+use cassmail_mail::{AccountId, Address, UnixTime};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 
+pub use self::encryption::KeyRefusal;
+use self::encryption::encrypt_target;
 use self::passes::Mirror;
 pub use self::passes::{CopyPass, clear_mark, has_move_ended, is_marked};
 pub use self::progress::{Progress, ProgressSnapshot};
@@ -55,6 +60,8 @@ pub struct CopyOptions {
     pub max_concurrent: usize,
     /// The time that the target may take to accept one message.
     pub timeout: Timeout,
+    /// When the copy begins.
+    pub now: UnixTime,
 }
 
 /// The state of a running copy.
@@ -90,6 +97,8 @@ pub fn copy_pass<'a>(
 ) -> BoxFuture<'a, Result<CopyReport, CopyError>> {
     Box::pin(async move {
         let mirror = Mirror::begin(&**target, pass).await?;
+        encrypt_target(&**source, &**target, pass.is_some(), options.now).await?;
+
         let copier = Copier {
             source,
             target,
@@ -196,6 +205,7 @@ mod tests {
         let options = CopyOptions {
             max_concurrent: 1,
             timeout,
+            now: UnixTime::from_secs(0),
         };
         let copied = copy(&source, &target, options, &Progress::default()).await;
         assert_eq!(copied.unwrap().queued, 2 * PAGE_SIZE as u64 + 1);

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use cassmail_mail::{Delivery, EntryId, MessageId, QueuePart, RemoteDelivery, UnixTime};
 use parking_lot::Mutex;
 
-use super::transfer::{checksum_of, write_body};
+use super::transfer::{checksum_of, missing_key, write_body};
 use super::{Copier, CopyError, CopyFault, PAGE_SIZE};
 use crate::queue::{DueEntry, EntryState, Notify, Queue, QueueEntry};
 use crate::sets::ItemSet;
@@ -37,7 +37,9 @@ impl Copier<'_> {
                 .map_err(CopyError::Source)?
             {
                 waiting.lock().insert(id_of_copy(&entry));
-                self.copy_entry(source_queue, target_queue, &entry).await?;
+                if let Err(error) = self.copy_entry(source_queue, target_queue, &entry).await {
+                    self.add_fault(CopyFault::QueuedWithoutKey(entry.id, missing_key(error)?));
+                }
             }
             Ok(())
         };

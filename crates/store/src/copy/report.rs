@@ -4,8 +4,10 @@ use std::fmt;
 
 use cassmail_mail::{Address, Domain, EntryId, Uidl};
 
+use super::KeyRefusal;
 use crate::StoreError;
 use crate::directory::{AdminName, TokenId};
+use crate::encryption::KeyId;
 
 /// The result of a copy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -53,6 +55,8 @@ pub enum CopyFault {
     NoAccount(Address),
     /// The message of a queue entry is damaged in the source, or differs in the target.
     Queued(EntryId),
+    /// The message of a queue entry needs this retired key, which the key file does not have.
+    QueuedWithoutKey(EntryId, KeyId),
     /// The trash setting was not copied, since the target may have nodes that are too old for it.
     TrashDays,
     /// A message could not be copied correctly.
@@ -71,6 +75,8 @@ pub enum CopyFault {
 pub enum MessageFault {
     /// The source cannot read it, since it is damaged there.
     DamagedAtSource,
+    /// The message needs this retired key, which the key file does not have.
+    MissingKey(KeyId),
     /// The target does not list it, though it was written.
     NotListed,
     /// The target returns other bytes.
@@ -108,6 +114,11 @@ impl fmt::Display for CopyFault {
                  --finish",
             ),
             Self::Queued(id) => write!(f, "queue entry {id}: its message is damaged"),
+            Self::QueuedWithoutKey(id, key) => write!(
+                f,
+                "queue entry {id}: skipped, its key {key} is missing; to give it up, run with the \
+                 old server: cassmail queue cancel {id}"
+            ),
             Self::Message {
                 address,
                 uidl,
@@ -115,6 +126,7 @@ impl fmt::Display for CopyFault {
             } => {
                 let what = match what {
                     MessageFault::DamagedAtSource => "skipped, it is damaged in the source",
+                    MessageFault::MissingKey(id) => &format!("skipped, its key {id} is missing"),
                     MessageFault::NotListed => "written, but missing in the target",
                     MessageFault::DifferentBytes => {
                         "the copy in the target differs from the source"
@@ -138,6 +150,9 @@ pub enum CopyError {
     /// A pass must not change this target.
     #[error(transparent)]
     Refused(#[from] PassRefusal),
+    /// The target would not be encrypted like the source.
+    #[error(transparent)]
+    Keys(#[from] KeyRefusal),
 }
 
 /// Why a target is refused: a pass would remove what exists only there.

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use cassmail_mail::{AccountId, Delivery, MessageId, Owner, ReversePath, SurrogateSize, Uidl};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::{CopyError, CopyOptions};
+use super::{CopyError, CopyOptions, MessageFault};
+use crate::encryption::KeyId;
 use crate::{BodyReader, ErrorKind, MessageWriter, Store, StoreError, StoreFuture, StoreResult};
 
 /// A body that is being opened.
@@ -49,7 +50,7 @@ pub(super) enum TransferOutcome {
     /// The target has another body with this id, or the account was removed there.
     Refused,
     /// The source cannot read the message.
-    Damaged,
+    Unreadable(MessageFault),
 }
 
 /// A message to copy, and its id in the target.
@@ -126,9 +127,15 @@ pub(super) async fn transfer(
     options: CopyOptions,
 ) -> Result<TransferOutcome, CopyError> {
     let body = source.open(what.account, what.from);
-    let Some(written) = write_body(body, &*target, what.to).await? else {
-        return Ok(TransferOutcome::Damaged);
+    let written = match write_body(body, &*target, what.to).await {
+        Ok(Some(written)) => written,
+        Ok(None) => return Ok(TransferOutcome::Unreadable(MessageFault::DamagedAtSource)),
+        Err(error) => {
+            let fault = MessageFault::MissingKey(missing_key(error)?);
+            return Ok(TransferOutcome::Unreadable(fault));
+        }
     };
+
     let owner = Owner {
         account: what.account,
         recipient: None,
@@ -148,6 +155,16 @@ pub(super) async fn transfer(
         }
         Err(error) => Err(CopyError::Target(error)),
     }
+}
+
+/// The key whose absence in the source has caused an error. That is a fault of one message; any
+/// other error ends the copy.
+pub(super) fn missing_key(error: CopyError) -> Result<KeyId, CopyError> {
+    let key = match &error {
+        CopyError::Source(cause) => cause.missing_key(),
+        _ => None,
+    };
+    key.ok_or(error)
 }
 
 /// Whether the message is missing or damaged for good.

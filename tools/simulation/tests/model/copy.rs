@@ -50,6 +50,7 @@ async fn pass(cluster: &TestCluster, source: &Arc<dyn Store>, is_last: bool) -> 
     let options = CopyOptions {
         max_concurrent: 1,
         timeout: STORE_TIMEOUT,
+        now: cassmail_mail::UnixTime::from_secs(0),
     };
 
     let is_verified = process.store.lease_for_copy().await.is_ok()
