@@ -200,6 +200,7 @@ impl From<AdministrationError> for Problem {
             }
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
+            | E::RestoredInPart { .. }
             | E::RemovalInCut(..)
             | E::MxLookupFailed(..)
             | E::LdapFailed(_)

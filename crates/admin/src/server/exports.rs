@@ -109,7 +109,8 @@ impl Exporter {
     }
 }
 
-/// Fails if the store cannot read now, since a later export would get this message.
+/// Fails if the store cannot read now, since a later export would get this message. A key may be
+/// lost permanently, so a message without its key holds back no others.
 fn end_of_message(read: StoreResult<()>) -> ApiResult<ExportEvent> {
     let Err(error) = read else {
         return Ok(ExportEvent::MessageEnd);
@@ -118,8 +119,9 @@ fn end_of_message(read: StoreResult<()>) -> ApiResult<ExportEvent> {
     if kind == ErrorKind::Missing {
         return Ok(ExportEvent::MessageRemoved);
     }
+    let is_left_out = kind == ErrorKind::Corrupt || error.missing_key().is_some();
     let problem = Problem::from(AdministrationError::from(error));
-    if kind != ErrorKind::Corrupt {
+    if !is_left_out {
         return Err(problem);
     }
     let reason = problem.detail;

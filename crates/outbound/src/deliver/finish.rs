@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Address, RecipientResult, UnixTime};
+use cassmail_store::encryption::Keyring;
 use cassmail_store::queue::{Attempt, DuePosition, QueueEntry};
 use cassmail_store::{ErrorKind, Reason, StoreResult};
 
@@ -30,6 +31,7 @@ impl Outbound {
                 lifetime: self.options.lifetime,
             },
             delay_notice: self.options.delay_notice,
+            expires: true,
         }
     }
 
@@ -135,12 +137,19 @@ impl Outbound {
             }
             self.watch_recipients(&results);
         }
-        let mut outcome = AttemptOutcome::new(entry, results, facts, &self.rules(), moment);
+
+        // A missing key must not cost mail, whatever has deferred this attempt.
+        let expiry = self.rules().retry.expiry(entry);
+        let rules = QueueRules {
+            expires: moment.0 < expiry || !self.may_lack_key(entry).await,
+            ..self.rules()
+        };
+
+        let mut outcome = AttemptOutcome::new(entry, results, facts, &rules, moment);
         if let Err(error) = self.bounce_failed(entry, &outcome, facts).await {
             queue_failed(&error);
             outcome.keep_open();
         }
-        let expiry = self.rules().retry.expiry(entry);
         let arrival = if facts.is_local {
             DsnKind::Delivered
         } else {
@@ -168,6 +177,19 @@ impl Outbound {
         Some((attempt, is_open))
     }
 
+    /// Whether the message of an entry needs a missing key, or the store cannot tell now.
+    async fn may_lack_key(&self, entry: &QueueEntry) -> bool {
+        let first_piece = async {
+            let mut body = self.queue()?.open_queued(entry.id.message).await?;
+            body.next().await
+        };
+        match first_piece.await.map_err(|error| error.kind()) {
+            Err(ErrorKind::Unavailable(Reason::MissingKey(_))) => true,
+            Err(ErrorKind::Unavailable(_)) => !Keyring::of(&*self.store).is_empty(),
+            _ => false,
+        }
+    }
+
     /// Repeats a store operation until it succeeds. Fails if repeating does not help, or if this
     /// process stops.
     pub(crate) async fn retry_store<F>(&self, mut operation: impl FnMut() -> F) -> StoreResult<()>
@@ -184,9 +206,12 @@ impl Outbound {
                 tries_left = tries_left.saturating_sub(1);
             }
             // The queue works while the store is full. A DSN has to wait for space, but must not
-            // block the deliveries that free it.
+            // block the deliveries that free it. Nor may it block them while it waits for a key.
             let is_transient = match error.kind() {
-                ErrorKind::Unavailable(reason) => !matches!(reason, Reason::Closing | Reason::Full),
+                ErrorKind::Unavailable(reason) => !matches!(
+                    reason,
+                    Reason::Closing | Reason::Full | Reason::MissingKey(_) | Reason::NoCurrentKey
+                ),
                 ErrorKind::Indeterminate => true,
                 ErrorKind::Conflict | ErrorKind::Missing | ErrorKind::Corrupt => false,
             };

@@ -24,6 +24,8 @@ pub(crate) struct QueueRules {
     pub(crate) retry: RetryRule,
     /// When a message has waited this long, its sender gets a DSN about the delay.
     pub(crate) delay_notice: Option<Duration>,
+    /// Whether deferred recipients are bounced after the lifetime.
+    pub(crate) expires: bool,
 }
 
 impl QueueRules {
@@ -101,7 +103,7 @@ impl AttemptOutcome {
         rules: &QueueRules,
         (now, random): (UnixTime, u64),
     ) -> Self {
-        let is_expired = now >= rules.retry.expiry(entry);
+        let is_expired = rules.expires && now >= rules.retry.expiry(entry);
         let untried = entry.waiting().count() > results.len();
         let results: Results = results
             .into_iter()
@@ -240,6 +242,7 @@ mod tests {
             lifetime: Duration::from_hours(120),
         },
         delay_notice: Some(Duration::from_hours(4)),
+        expires: true,
     };
 
     const A: &str = "a@far.example";

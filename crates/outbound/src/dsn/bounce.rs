@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cassmail_directory::{Destinations, Receiver, Resolution};
 use cassmail_headers::{HeaderEditor, SPAM_FLAG, SurrogateSizer, UNVERIFIED_TAG};
 use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
-use cassmail_store::queue::QueueEntry;
+use cassmail_store::queue::{EntryState, QueueEntry};
 use cassmail_store::sets::MarkStyle;
 use cassmail_store::{ErrorKind, StoreResult, delivered_size};
 
@@ -123,6 +123,13 @@ impl Outbound {
             }
             // The account or the text does not exist any more.
             Err((ErrorKind::Missing | ErrorKind::Corrupt, _)) => Ok(false),
+            // Cancelling is the way to give up a message whose key is lost.
+            Err((_, error))
+                if error.missing_key().is_some()
+                    && matches!(entry.state, EntryState::Cancelled(_)) =>
+            {
+                Ok(false)
+            }
             Err((_, error)) => Err(error),
         }
     }

@@ -7,11 +7,12 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
 use cassmail_store::directory::AddressEntry;
+use cassmail_store::encryption::MissingKeys;
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
 use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreFuture};
 use futures_util::TryStreamExt as _;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 
 use super::removals::digest;
 use super::{Importer, list_mailbox};
@@ -128,6 +129,7 @@ impl Importer {
             outcomes.push(outcome);
         }
         let now = self.administration.clock.wall().as_micros();
+        let mut missing_keys = Vec::new();
         for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
             let mut copies = Vec::new();
             for (place, unique_id) in group {
@@ -136,12 +138,26 @@ impl Importer {
                 let saved = (open(*place), &saved[*place]);
                 copies.push(self.copy(saved, address, unique_id.clone(), received_at));
             }
-            for ((place, _), outcome) in group.iter().zip(try_join_all(copies).await?) {
-                outcomes[*place] = outcome;
+            for ((place, _), outcome) in group.iter().zip(join_all(copies).await) {
+                if let Err(AdministrationError::Store(error)) = &outcome
+                    && let Some(id) = error.missing_key()
+                {
+                    missing_keys.push(id);
+                    continue;
+                }
+                outcomes[*place] = outcome?;
             }
         }
         let (_, entries) = self.administration.contents(address).await?;
         self.record_imported(address, &entries).await?;
+
+        if !missing_keys.is_empty() {
+            return Err(AdministrationError::RestoredInPart {
+                left_out: missing_keys.len(),
+                wanted: missing.len(),
+                keys: MissingKeys(missing_keys.into_iter().collect()),
+            });
+        }
         Ok(outcomes)
     }
 

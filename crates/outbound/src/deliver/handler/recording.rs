@@ -163,18 +163,23 @@ impl OutboundHandler {
             return;
         };
         let batch = attempt.batch;
-        match interruption {
-            Interruption::Denied => self.outbound.put_back(&batch.ids()),
-            // An immediate retry would not help.
-            Interruption::Unreadable(error) if error.kind() == ErrorKind::Corrupt => {
-                let status = EnhancedStatus::new(4, 3, 0);
-                let reply = RemoteReply::missing(status, "the stored message is damaged");
-                let results = batch.all(|| RecipientResult::Deferred(reply.clone()));
-                let facts = self.attempt_facts();
-                self.outbound.finish_attempt(batch, results, &facts).await;
+        let Interruption::Unreadable(error) = interruption else {
+            return self.outbound.put_back(&batch.ids());
+        };
+
+        // An immediate retry would not help with these causes.
+        let text = match error.missing_key() {
+            Some(id) => format!("key {id} for the stored message is missing"),
+            None if error.kind() == ErrorKind::Corrupt => {
+                "the stored message is damaged".to_owned()
             }
-            Interruption::Unreadable(_) => self.outbound.leave_in_store(&batch.ids()),
-        }
+            None => return self.outbound.leave_in_store(&batch.ids()),
+        };
+
+        let reply = RemoteReply::missing(EnhancedStatus::new(4, 3, 0), &text);
+        let results = batch.all(|| RecipientResult::Deferred(reply.clone()));
+        let facts = self.attempt_facts();
+        self.outbound.finish_attempt(batch, results, &facts).await;
     }
 
     fn attempt_facts(&self) -> AttemptFacts {

@@ -307,7 +307,12 @@ pub(super) async fn read_fields(
     match async { read_header(open.await?).await }.await {
         Ok(header) => Ok(decoded_fields(&header.octets, names)),
         Err(error) if error.kind() == ErrorKind::Missing => Ok(BTreeMap::new()),
-        Err(error) => Err(error.into()),
+        Err(error) => {
+            // The message stays in the list, where an administrator can find it by its key.
+            let id = error.missing_key().ok_or(error)?;
+            let field = |name: &String| (name.clone(), format!("(key {id} is missing)"));
+            Ok(names.iter().map(field).collect())
+        }
     }
 }
 

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use cassmail_faulty_store::{At, InjectedFault, Side};
+use cassmail_faulty_store::{At, InjectedFault, Side, Verb};
 use cassmail_outbound::OutboundOptions;
 use cassmail_store::ErrorKind::{Indeterminate, Unavailable};
 use cassmail_store::Reason;
+use cassmail_store::encryption::KeyId;
 
 use super::remote_servers::Behaviour;
 use super::world::World;
@@ -111,5 +112,35 @@ async fn a_crash_repeats_at_most_what_was_not_recorded() {
             drop(barrier);
             check(world, 1, &format!("crash {side:?} {k}")).await;
         }
+    }
+}
+
+#[tokio::test]
+async fn a_message_without_its_key_outlasts_its_lifetime_whatever_defers_it() {
+    for reply in [None, Some(Behaviour::Replies("450 4.2.0 Greylisted"))] {
+        let mut world = scene().await;
+        let recipient = format!("RCPT TO:<{ANN}>");
+        world
+            .servers
+            .set(&recipient, Some(Behaviour::Replies("450 4.2.0 Later")));
+        world.send(&[ANN]).await;
+        world.settle();
+
+        let mut world = world.crash(adjust);
+        let missing_key = Unavailable(Reason::MissingKey(KeyId([7; 4])));
+        world.script.fail(
+            At::Every(Verb::OpenQueued),
+            InjectedFault::Before(missing_key),
+        );
+        world.servers.set(&recipient, reply);
+        world.pass(Duration::from_hours(6), Duration::from_mins(10));
+        assert_eq!(world.waiting().await, 1);
+        assert_eq!(world.servers.copies(ANN), 0);
+
+        world.script.restart();
+        world.servers.set(&recipient, None);
+        world.pass(Duration::from_hours(6), Duration::from_mins(10));
+        assert_eq!(world.servers.copies(ANN), 1);
+        assert_eq!(world.mailbox("bob@here.example").await, [""; 0]);
     }
 }
