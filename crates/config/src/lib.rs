@@ -40,7 +40,7 @@ pub use ldap::Ldap;
 pub use loader::{Loaded, load, load_only, load_path};
 pub use old_names::OLD_NAMES;
 pub use relations::{Advice, check};
-pub use secret::{Secret, SecretError, check_secret_file, read_secret};
+pub use secret::{Secret, SecretError, check_secret_file, read_secret, read_secret_bytes};
 pub use settings::{
     Acme, Admin, BareNewline, Cassandra, Codec, Dane, Directory, Dns, Embedded, GuessLimit,
     Identity, Inbound, InboundMode, Language, Limits, Listener, LocalPartCase, Log, LogFormat,

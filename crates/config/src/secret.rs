@@ -58,6 +58,20 @@ pub fn read_secret(path: &Path) -> Result<Secret, SecretError> {
     Ok(Secret(secret.to_owned()))
 }
 
+/// Reads at most `limit` bytes of a secret file, whatever their encoding. A file that every user
+/// may read is refused.
+///
+/// # Errors
+/// See [`SecretError`].
+pub fn read_secret_bytes(path: &Path, limit: usize) -> Result<Vec<u8>, SecretError> {
+    let mut bytes = Vec::new();
+    open(path)?
+        .take(limit as u64)
+        .read_to_end(&mut bytes)
+        .map_err(failed_to_read(path))?;
+    Ok(bytes)
+}
+
 /// Refuses a file that every user may read. For secret files that other code reads.
 ///
 /// # Errors

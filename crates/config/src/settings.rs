@@ -686,6 +686,7 @@ table! {
     Store at "store." {
         kind: StoreKind,
         secret_file: Option<PathBuf>,
+        mail_key_file: Option<PathBuf>,
     }
 }
 

@@ -111,7 +111,7 @@ pub fn is_store(folder: &Path) -> bool {
 }
 
 /// The settings that are a single path.
-const PATH_SETTINGS: [&str; 17] = [
+const PATH_SETTINGS: [&str; 18] = [
     "data_dir",
     "run_dir",
     "drop_dir",
@@ -125,6 +125,7 @@ const PATH_SETTINGS: [&str; 17] = [
     "login.salt_secret_file",
     "login.oauth.jwks_file",
     "store.secret_file",
+    "store.mail_key_file",
     "store.cassandra.password_file",
     "store.cassandra.ca_certificate",
     "store.cassandra.certificate",
@@ -147,6 +148,7 @@ fn path_of<'s>(settings: &'s mut Settings, key: &str) -> Option<&'s mut PathBuf>
         "login.salt_secret_file" => settings.login.salt_secret_file.as_mut(),
         "login.oauth.jwks_file" => settings.oauth.jwks_file.as_mut(),
         "store.secret_file" => settings.store.secret_file.as_mut(),
+        "store.mail_key_file" => settings.store.mail_key_file.as_mut(),
         "store.cassandra.password_file" => cassandra.password_file.as_mut(),
         "store.cassandra.ca_certificate" => cassandra.ca_certificate.as_mut(),
         "store.cassandra.certificate" => cassandra.certificate.as_mut(),

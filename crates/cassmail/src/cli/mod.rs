@@ -224,6 +224,9 @@ pub(crate) struct CopyArgs {
     /// Move an embedded store in two passes, so that mail stops only for the last one
     #[arg(long)]
     pub(crate) pass: Option<Pass>,
+    /// Keys of encrypted mail for embedded:DIR; a configuration names its own
+    #[arg(long, value_name = "FILE")]
+    pub(crate) mail_key_file: Option<PathBuf>,
 }
 
 /// A pass of a move.

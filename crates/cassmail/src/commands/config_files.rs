@@ -43,6 +43,7 @@ pub(super) fn check_files(loaded: &Loaded) -> Outcome<Vec<String>> {
     let certificates = wiring::certificates::load(loaded)?;
     let client_advice = ClientCertificates::load(settings)?.advice(clock.wall_micros());
     wiring::tokens(loaded)?;
+    wiring::mail_keys::load(settings)?;
     settings::level(settings)?;
     if settings.store.kind == StoreKind::Cassandra {
         cluster::configured_options(settings, None)?;

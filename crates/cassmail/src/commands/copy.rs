@@ -8,11 +8,13 @@ use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring::copy_store::{CopyStore, open_for_copy};
 use cassmail_server::{data_folder, paths, print, store_owner};
-use cassmail_store::Timeout;
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, clear_mark, copy_pass};
+use cassmail_store::encryption::{CurrentKey, KeyState};
+use cassmail_store::{ReadScope, Timeout};
 use indicatif::{HumanBytes, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tokio::runtime::Runtime;
 
+use super::confirm::{can_ask, is_confirmed};
 use crate::cli::{CopyArgs, Pass, StoreName};
 
 /// Maximum number of messages that are copied at the same time: enough for group commits, and for a
@@ -51,8 +53,8 @@ pub(crate) fn run(runtime: &Runtime, what: &CopyArgs) -> Outcome {
         return Err(Failure::unavailable(error));
     }
     runtime.block_on(async {
-        let mut source = open(&what.from, CopySide::Source).await?;
-        let mut target = match open(&what.to, CopySide::Target).await {
+        let mut source = open(what, CopySide::Source).await?;
+        let mut target = match open(what, CopySide::Target).await {
             Ok(target) => target,
             Err(failure) => {
                 source.close().await?;
@@ -91,6 +93,7 @@ async fn copy_and_report(
             .map_err(|failure| failure.about(&format!("{name}:")))?;
     }
     warn(what);
+    warn_of_decryption(source, target).await?;
     let copied = copy_until_interrupted(source, target, what.pass).await?;
 
     if is_last
@@ -108,7 +111,11 @@ async fn copy_and_report(
 }
 
 /// Opens one of the two stores. Fails if a server has the embedded store open.
-async fn open(name: &StoreName, side: CopySide) -> Outcome<CopyStore> {
+async fn open(what: &CopyArgs, side: CopySide) -> Outcome<CopyStore> {
+    let name = match side {
+        CopySide::Source => &what.from,
+        CopySide::Target => &what.to,
+    };
     let (config, data) = match name {
         StoreName::Embedded(folder) => (None, Some(folder.clone())),
         StoreName::Cassandra(file) => (Some(file.clone()), None),
@@ -121,6 +128,9 @@ async fn open(name: &StoreName, side: CopySide) -> Outcome<CopyStore> {
     };
     settings::check(&loaded, &options.overrides())?;
     if let StoreName::Embedded(folder) = name {
+        if let Some(file) = &what.mail_key_file {
+            loaded.settings.store.mail_key_file = Some(file.clone());
+        }
         data_folder::check_owner(folder)?;
         match side {
             CopySide::Source if !folder.exists() => {
@@ -147,6 +157,24 @@ fn warn(what: &CopyArgs) {
     if let (StoreName::Cassandra(_), None) = (&what.to, what.pass) {
         print::remark("do not serve these domains from the target before the copy has finished");
     }
+}
+
+/// Warns if the source may have encrypted mail, but encryption is off in both stores.
+async fn warn_of_decryption(source: &CopyStore, target: &CopyStore) -> Outcome {
+    let (source_state, target_state) = tokio::try_join!(
+        KeyState::read(&*source.store, ReadScope::Local),
+        KeyState::read(&*target.store, ReadScope::Local)
+    )
+    .map_err(Failure::unavailable)?;
+
+    let is_off = [source_state.current, target_state.current] == [CurrentKey::None; 2];
+    if is_off && !source_state.used.is_empty() {
+        print::remark("warning: encryption was turned off, so the target gets all mail in clear");
+        if can_ask() && !is_confirmed("Continue?") {
+            return Err(Failure::failed(anyhow::anyhow!("nothing was copied")));
+        }
+    }
+    Ok(())
 }
 
 async fn copy_until_interrupted(

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
+use cassmail_store::encryption::MissingKeys;
 use cassmail_store_embedded::{Diagnosis, SalvageReport, diagnose, restore_format, salvage};
 
 /// The data that salvage cannot recover, since the message files do not contain it.
@@ -69,6 +70,14 @@ fn print_report(folder: &Path, salvaged: &SalvageReport) {
             index.display(),
             old.display()
         ));
+    }
+    if !salvaged.keys.is_empty() {
+        print::remark(MissingKeys(salvaged.keys.clone()));
+    }
+    if salvaged.defers_mail {
+        print::remark(
+            "new mail is deferred until you choose its key, or none: cassmail encryption use ID",
+        );
     }
     if salvaged.queued > 0 {
         print::remark(format!(

@@ -13,8 +13,10 @@ use cassmail_server::print;
 use cassmail_server::settings::{self, Target};
 use cassmail_server::wiring;
 use cassmail_server::wiring::cluster::{self, MissingSchema};
+use cassmail_server::wiring::mail_keys;
 use cassmail_service::{RecountMode, RecountReport};
 use cassmail_store::Store;
+use cassmail_store::encryption::Keyring;
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Finding, Heal, Meaning, Options, Progress, Scrub, ScrubEnd,
     ScrubError, ScrubReport,
@@ -43,7 +45,8 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, how: &cli::ScrubArgs) -> O
 }
 
 async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
-    let options = cluster::options(settings, None).await?;
+    let mut options = cluster::options(settings, None).await?;
+    options.keyring = mail_keys::load(settings)?;
     let scrub = Scrub::open(&options).await.map_err(cluster::open_failure)?;
     let is_stopped = stop_on_signal();
     let bar = bar();
@@ -69,7 +72,7 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
     if how.json {
         print::data(in_json(&report, &addresses, recounted, how));
     } else {
-        print_report(&report, &addresses, how);
+        print_report(&report, &addresses, &options.keyring, how);
         print_recount(recounted);
     }
     verdict(&report)
@@ -193,12 +196,22 @@ fn failure(error: ScrubError) -> Failure {
 }
 
 /// Prints what was checked, the errors by kind, and then each error.
-fn print_report(report: &ScrubReport, addresses: &Addresses, how: &cli::ScrubArgs) {
+fn print_report(
+    report: &ScrubReport,
+    addresses: &Addresses,
+    keyring: &Keyring,
+    how: &cli::ScrubArgs,
+) {
     for &count in Count::ALL {
         let number = report.get(count);
         if number > 0 && count.meaning() == Meaning::Size {
             print::data(format!("{number:>12} {}", count.words()));
         }
+    }
+    if let Some(counts) = &report.key_counts {
+        mail_keys::count_lines(counts, keyring)
+            .iter()
+            .for_each(print::data);
     }
     for (count, number) in report.remarkable() {
         let mark = match count.meaning() {
@@ -251,6 +264,7 @@ fn in_json(
         "well": report.is_empty(),
         "trouble": report.has_trouble(),
         "counts": counts.collect::<Map<_, _>>(),
+        "messages_by_key": report.key_counts.as_ref().map(|counts| &counts.messages),
         "quotas": {
             "counted": recounted.counted,
             "mended": recounted.corrected,

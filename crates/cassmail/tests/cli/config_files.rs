@@ -53,6 +53,7 @@ fn cases() -> Vec<(&'static str, String)> {
         in_table("login.salt_secret_file", "[login]\n"),
         in_table("login.oauth.jwks_file", OAUTH),
         in_table("store.secret_file", "store."),
+        in_table("store.mail_key_file", "store."),
         in_table(
             "store.cassandra.password_file",
             &format!("{CASSANDRA}user = 'me'\n"),

@@ -18,11 +18,12 @@ use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
 use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override, Target};
 use crate::wiring::client_certificates::ClientCertificates;
+use crate::wiring::mail_keys::{self, ReloadableKeys};
 use crate::wiring::{self, TlsAvailability};
 
 /// The settings that a reload applies, besides `listener.NAME.bare_newline`. The others need a
 /// restart.
-const RELOADABLE_SETTINGS: [&str; 10] = [
+const RELOADABLE_SETTINGS: [&str; 11] = [
     "log.level",
     "pop3.clear_text_login",
     "pop3.idle_timeout",
@@ -31,6 +32,7 @@ const RELOADABLE_SETTINGS: [&str; 10] = [
     "smtp.max_errors",
     "smtp.max_message_size",
     "smtp.max_recipients",
+    "store.mail_key_file",
     "tls.certificate",
     "tls.key",
 ];
@@ -51,6 +53,7 @@ pub(crate) struct Reloadable {
     pub(crate) listeners: Vec<(String, RunningListener)>,
     pub(crate) certificates: Option<Certificates>,
     pub(crate) client_certificates: ClientCertificates,
+    pub(crate) mail_keys: ReloadableKeys,
     /// Verifies OAuth tokens.
     pub(crate) tokens: Option<Arc<OAuthTokens>>,
     pub(crate) levels: logs::Levels,
@@ -90,8 +93,8 @@ impl Reloader {
     }
 
     /// Reloads the configuration and logs the result.
-    pub(crate) fn reload(&mut self) -> Result<ReloadResult, String> {
-        match self.try_reload() {
+    pub(crate) async fn reload(&mut self) -> Result<ReloadResult, String> {
+        match self.try_reload().await {
             Ok((Changes { now, later }, Some(error))) => {
                 let text = "reload failed in part, all but the bad files took effect";
                 tracing::error!(
@@ -128,11 +131,12 @@ impl Reloader {
     }
 
     /// Returns the changes, and what is wrong with files for client certificates.
-    fn try_reload(&mut self) -> Outcome<(Changes, Option<String>)> {
+    async fn try_reload(&mut self) -> Outcome<(Changes, Option<String>)> {
         let new = settings::load(&self.target)?;
         settings::check(&new, &self.overrides)?;
         let level = settings::level(&new.settings)?;
         let keys = self.read_keys()?;
+        let keyring = self.reloadable.mail_keys.read(&new.settings).await?;
         // New connections read these files by themselves, so a bad one must not stop a reload.
         if new.settings.store.kind == cassmail_config::StoreKind::Cassandra
             && let Err(failure) = wiring::cluster::configured_options(&new.settings, None)
@@ -171,9 +175,11 @@ impl Reloader {
         changes.now.extend(changed);
         let now = cassmail_net::ProcessClock::system().wall_micros();
         in_use.report(&self.reloadable.metrics, now);
+        let has_other_keys = self.reloadable.mail_keys.replace(&keyring).await;
         // A renewed certificate has the path of the previous one, but other names or another end.
         let after = described();
         for (setting, is_renewed) in [
+            (mail_keys::SETTING, has_other_keys),
             ("tls.certificate", before.first() != after.first()),
             (
                 "tls.additional_certificates",
@@ -325,6 +331,10 @@ fn effective(started: &Settings, new: &Settings) -> Settings {
     settings.smtp.max_errors = new.smtp.max_errors;
     settings.smtp.max_message_size = new.smtp.max_message_size;
     settings.smtp.max_recipients = new.smtp.max_recipients;
+    settings
+        .store
+        .mail_key_file
+        .clone_from(&new.store.mail_key_file);
     settings.tls.certificate.clone_from(&new.tls.certificate);
     settings.tls.key.clone_from(&new.tls.key);
     settings

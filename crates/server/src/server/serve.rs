@@ -32,6 +32,7 @@ use crate::runtime::{admin_runtime, runtime};
 use crate::settings::{self, Override, Target};
 use crate::wiring::client_certificates::ClientCertificates;
 use crate::wiring::cluster::MissingSchema;
+use crate::wiring::mail_keys::{self, ReloadableKeys};
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
 
@@ -124,6 +125,10 @@ async fn open_and_serve(
         listeners: Vec::new(),
         certificates,
         client_certificates,
+        mail_keys: ReloadableKeys {
+            store: Arc::clone(&opened.store),
+            keyring: opened.maintenance.keyring.clone(),
+        },
         tokens,
         levels: logs.levels(),
         metrics,
@@ -304,9 +309,10 @@ async fn serve_store(
     }
 
     let mut reloader = reloader(reloadable);
-    let mut on_hang_up = || match mode {
+    let mut on_hang_up = async || match mode {
         Mode::Production => reloader
             .reload()
+            .await
             .inspect(|result| process_control.note_reload(result)),
         Mode::Development { .. } => {
             let text = "development mode has no configuration to reload";
@@ -392,6 +398,7 @@ impl<'a> Startup<'a> {
 
     /// Does the reads and writes that must precede the first session. A signal may cancel this.
     async fn prepare_store(&self) -> Outcome {
+        mail_keys::check_at_start(self.settings, self.opened).await?;
         wiring::copy_store::take_into_service(self.opened).await?;
         wiring::cluster::note_secrets(self.settings, &*self.opened.store).await;
         self.services.prepare().await;
@@ -547,18 +554,18 @@ async fn wait_for_end(
     signals: &mut Signals,
     store: &dyn Store,
     reloads: &mut ReloadRequests,
-    on_hang_up: &mut impl FnMut() -> Result<ReloadResult, String>,
+    on_hang_up: &mut impl AsyncFnMut() -> Result<ReloadResult, String>,
 ) -> Option<anyhow::Error> {
     loop {
         // Each branch is cancel safe: nothing is lost when another one wins.
         tokio::select! {
             asked = signals.next() => match asked {
                 SignalAction::Stop => return None,
-                SignalAction::Reload => drop(on_hang_up()),
+                SignalAction::Reload => drop(on_hang_up().await),
             },
             Some(answer) = reloads.recv() => {
                 // The client may have disconnected.
-                let _ = answer.send(on_hang_up());
+                let _ = answer.send(on_hang_up().await);
             }
             error = store.poisoned() => {
                 if let Health::Poisoned(reason) = store.health() {

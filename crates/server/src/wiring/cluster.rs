@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cassmail_config::{Settings, StoreKind};
 use cassmail_mail::IdMinter;
 use cassmail_net::ProcessClock;
+use cassmail_store::encryption::Keyring;
 use cassmail_store::{Store, note_shared_secret};
 use cassmail_store_cassandra::{
     Cassandra, CommitLog, Encryption, EncryptionFiles, Finding, Login, OpenError, Options,
@@ -163,15 +164,20 @@ pub fn refuse(problems: &[Finding]) -> Failure {
     ))
 }
 
-/// Opens the keyspace of a configuration, into which a snapshot was loaded.
-pub(super) async fn open_snapshot(file: &Path) -> Outcome<Cassandra> {
+/// Opens the keyspace of a configuration, into which a snapshot was loaded. `keyring` decrypts its
+/// mail, unless the configuration names a key file.
+pub(super) async fn open_snapshot(file: &Path, keyring: &Keyring) -> Outcome<Cassandra> {
     let mut loaded = settings::load_other(file)?;
     loaded.settings.store.kind = StoreKind::Cassandra;
     // The keyspace is only read, so its durability does not matter.
     loaded.settings.cassandra.allow_periodic_commit_log = true;
     settings::check(&loaded, &[])?;
 
-    let options = options(&loaded.settings, None).await?;
+    let mut options = options(&loaded.settings, None).await?;
+    options.keyring = match loaded.settings.store.mail_key_file {
+        Some(_) => super::mail_keys::load(&loaded.settings)?,
+        None => keyring.clone(),
+    };
     Cassandra::open_to_read(&options)
         .await
         .map_err(open_failure)
@@ -205,9 +211,13 @@ pub enum MissingSchema {
 pub(crate) async fn open(
     settings: &Settings,
     ids: &Arc<IdMinter>,
+    keyring: &Keyring,
     missing_schema: MissingSchema,
 ) -> Outcome<Cassandra> {
-    let options = options(settings, Some(ids)).await?;
+    let options = Options {
+        keyring: keyring.clone(),
+        ..options(settings, Some(ids)).await?
+    };
     match Cassandra::open(&options).await {
         Err(OpenError::NoSchema { .. }) if missing_schema == MissingSchema::Create => {
             create_tables(settings, &options, KeyspacePurpose::Service).await?;

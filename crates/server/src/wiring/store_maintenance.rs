@@ -13,7 +13,8 @@ use cassmail_config::{OutboundMode, Settings};
 use cassmail_mail::UnixTime;
 use cassmail_net::ProcessClock;
 use cassmail_outbound::Outbound;
-use cassmail_store::{Store, StoreError};
+use cassmail_store::encryption::{KeyCounts, KeyState, Keyring};
+use cassmail_store::{ReadScope, Store, StoreError};
 use cassmail_store_cassandra::scrub::{Count, LastScrub};
 use cassmail_store_cassandra::{Cassandra, KnownNode, QueueDuty, QueueRole, RepairState};
 use cassmail_store_embedded::{BackupReport, CheckReport, Embedded, OpenError, Options, Pace};
@@ -21,13 +22,15 @@ use cassmail_telemetry::{ClusterFigures, Metrics, chain, event};
 
 use super::copy_store::label_backup;
 use super::disk_space::DiskSpace;
-use super::erasure;
+use super::{erasure, mail_keys};
 use crate::data_folder::is_refusal;
 use crate::print::count;
 
 /// Backs up, checks and describes the open store, for the admin API.
 pub struct StoreMaintenance {
     pub(crate) store: StoreByKind,
+    /// The keys of the store, which also decrypt its backups.
+    pub(crate) keyring: Keyring,
     /// The name of this server.
     pub(crate) hostname: String,
     pub(crate) data_dir: PathBuf,
@@ -121,7 +124,12 @@ impl StoreControl for StoreMaintenance {
                         .map_err(backup_error_text)?;
                     label_backup(&folder, began)
                         .map_err(|error| format!("failed to finish the backup: {error}"))?;
-                    Ok(backup_report(&folder, copied))
+
+                    let mut report = backup_report(&folder, copied);
+                    report
+                        .lines
+                        .extend(mail_keys::backup_lines(&key_state(store).await?));
+                    Ok(report)
                 }
                 StoreByKind::Cassandra(_) => Err(
                     "a Cassandra store is backed up on each Cassandra node, with \
@@ -134,8 +142,9 @@ impl StoreControl for StoreMaintenance {
 
     fn open_backup(&self, folder: &Path) -> ControlFuture<'_, Box<dyn Store>> {
         let folder = folder.to_owned();
+        let keyring = self.keyring.clone();
         Box::pin(async move {
-            let opening = tokio::task::spawn_blocking(move || open_backup(&folder));
+            let opening = tokio::task::spawn_blocking(move || open_backup(&folder, keyring));
             opening.await.map_err(|error| error.to_string())?
         })
     }
@@ -143,7 +152,7 @@ impl StoreControl for StoreMaintenance {
     fn open_keyspace(&self, configuration: &Path) -> ControlFuture<'_, Box<dyn Store>> {
         let file = configuration.to_owned();
         Box::pin(async move {
-            let opened = super::cluster::open_snapshot(&file).await;
+            let opened = super::cluster::open_snapshot(&file, &self.keyring).await;
             let store: Box<dyn Store> = Box::new(opened.map_err(|failure| failure.reason())?);
             Ok(store)
         })
@@ -153,11 +162,7 @@ impl StoreControl for StoreMaintenance {
         Box::pin(async move {
             match &self.store {
                 StoreByKind::Memory => Err("a store in memory cannot be checked".to_owned()),
-                StoreByKind::Embedded(store) => store
-                    .check()
-                    .await
-                    .map(|found| check_report(&found))
-                    .map_err(open_error_text),
+                StoreByKind::Embedded(store) => check(store, &self.keyring).await,
                 StoreByKind::Cassandra(_) => Err(
                     "to check and fix a Cassandra store: cassmail scrub; to check its cluster: \
                      cassmail store check --connect"
@@ -435,7 +440,7 @@ fn backup_error_text(error: OpenError) -> String {
 }
 
 /// Opens a backup without its maintenance, which would reserve disk space and move messages.
-fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
+fn open_backup(folder: &Path, keyring: Keyring) -> Result<Box<dyn Store>, String> {
     const NEVER: Duration = Duration::from_hours(365 * 24);
     // Opening any other folder would create a store in it.
     if let Err(error) = std::fs::metadata(folder.join("FORMAT")) {
@@ -447,6 +452,7 @@ fn open_backup(folder: &Path) -> Result<Box<dyn Store>, String> {
         ));
     }
     let options = Options {
+        keyring,
         low_water: 0,
         pace: Pace {
             busy: NEVER,
@@ -482,13 +488,43 @@ fn backup_report(folder: &Path, copied: BackupReport) -> MaintenanceReport {
     }
 }
 
-fn check_report(checked: &CheckReport) -> MaintenanceReport {
+async fn key_state(store: &Embedded) -> Result<KeyState, String> {
+    KeyState::read(store, ReadScope::Local)
+        .await
+        .map_err(store_error_text)
+}
+
+/// Checks the store, and keeps the number of each key's messages for `encryption retire`.
+async fn check(store: &Embedded, keyring: &Keyring) -> Result<MaintenanceReport, String> {
+    let began_at = ProcessClock::system().wall_micros();
+    let checked = store.check().await.map_err(open_error_text)?;
+
+    let counts = KeyCounts {
+        began_at,
+        messages: checked.messages_by_key.clone(),
+    };
+    let mut key_lines = mail_keys::count_lines(&counts, keyring);
+
+    // After a fault, the count may lack messages.
+    if checked.faults.is_empty()
+        && key_state(store)
+            .await
+            .is_ok_and(|state| !state.used.is_empty())
+        && let Err(error) = counts.save(store).await
+    {
+        key_lines.push(format!("warning: {error}"));
+    }
+    Ok(check_report(&checked, key_lines))
+}
+
+fn check_report(checked: &CheckReport, key_lines: Vec<String>) -> MaintenanceReport {
     let mut lines = vec![format!(
         "read {}, {}, {}",
         count(checked.messages, "message", "messages"),
         count(checked.octets, "byte", "bytes"),
         count(checked.listed, "mailbox entry", "mailbox entries")
     )];
+    lines.extend(key_lines);
     lines.extend(checked.faults.iter().map(ToString::to_string));
     let faults = checked.faults.len() + checked.further_faults;
     let counted = count(u64::try_from(faults).unwrap_or(u64::MAX), "error", "errors");
