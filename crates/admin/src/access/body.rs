@@ -6,7 +6,8 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use cassmail_mail::Clock;
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use cassmail_store::encryption::KeyIdError;
+use http_body_util::{BodyExt as _, Collected, LengthLimitError, Limited};
 use serde_json::Value;
 
 use crate::api::Definition;
@@ -43,8 +44,11 @@ pub(super) async fn read(
             return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, text));
         }
     };
-    match read {
-        Ok(whole) => Ok(whole.to_bytes()),
+    match read.map(Collected::to_bytes) {
+        Ok(body) if call.takes_key_id && has_key(&body) => {
+            Err(Problem::invalid("id", KeyIdError.to_string()))
+        }
+        Ok(body) => Ok(body),
         Err(error) if error.is::<LengthLimitError>() => {
             let text = format!("expected a request body of at most {limit} bytes");
             Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, text))
@@ -54,6 +58,13 @@ pub(super) async fn read(
             Err(Problem::new(StatusCode::BAD_REQUEST, text))
         }
     }
+}
+
+/// Whether a body has many more hexadecimal digits in a row than a key ID.
+fn has_key(body: &[u8]) -> bool {
+    const MAX_DIGITS: usize = 15;
+    body.split(|byte| !byte.is_ascii_hexdigit())
+        .any(|digits| digits.len() > MAX_DIGITS)
 }
 
 /// Replaces a secret in the audit log.

@@ -59,6 +59,8 @@ pub(crate) struct Definition {
     pub(crate) is_streamed: bool,
     /// Whether its body has an entry for each message of a mailbox, and may be larger than others.
     pub(crate) lists_mailbox: bool,
+    /// Whether the body names a key by its ID, so that the key itself may be sent by mistake.
+    pub(crate) takes_key_id: bool,
 }
 
 /// What the audit log gets of the body of a request. Secrets are never in it.
@@ -193,6 +195,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 recorded: Recorded::Whole,
                 is_streamed: false,
                 lists_mailbox: false,
+                takes_key_id: false,
             },
             domains_in: |_| Vec::new(),
             types: PhantomData,
@@ -283,6 +286,12 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
     pub(super) const fn lists_mailbox(mut self) -> Self {
         self.definition.lists_mailbox = true;
         self.definition.recorded = Recorded::Nothing;
+        self
+    }
+
+    /// Refuses a body that has a key, before the audit log or an error can quote it.
+    pub(super) const fn takes_key_id(mut self) -> Self {
+        self.definition.takes_key_id = true;
         self
     }
 }

@@ -20,6 +20,7 @@ pub mod description;
 pub mod dns;
 pub mod domains;
 pub mod effects;
+pub mod encryption;
 pub mod exports;
 pub mod file_imports;
 pub mod import_checks;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::cluster::DiskInfo;
+use super::encryption::NewMailInfo;
 use super::jobs::JobRun;
 use super::trash::TrashSize;
 use super::{Endpoint, List, Verb};
@@ -42,6 +43,9 @@ pub struct StatusInfo {
     /// For how long removed messages are kept; absent if the trash was never on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trash_days: Option<u16>,
+    /// Whether new mail is encrypted; null if the store cannot be read.
+    #[serde(default)]
+    pub encryption: Option<NewMailInfo>,
     /// Bytes that the keyspace takes on all Cassandra nodes that have answered, with all replicas;
     /// null on one machine.
     #[serde(default)]
@@ -146,6 +150,8 @@ pub enum Urgency {
 pub enum AttentionKind {
     StorageAway,
     StorageFull,
+    /// A key for stored mail is missing, or there are keys and none is current.
+    MailKeys,
     /// No other server can be reached.
     OutboundUnreachable,
     /// `outbound.mode` is `hold`.

@@ -16,6 +16,7 @@ mod description;
 mod dns;
 mod domains;
 mod effects;
+mod encryption;
 mod exports;
 mod file_imports;
 mod import_checks;
@@ -117,6 +118,7 @@ pub(crate) static ROUTES: LazyLock<Routes> = LazyLock::new(|| {
         second_factor::serve,
         audit::serve,
         store::serve,
+        encryption::serve,
         restores::serve,
         nodes::serve,
         status::serve,

@@ -8,7 +8,7 @@ use crate::api::List;
 use crate::api::jobs::{self, JobInfo};
 use crate::api::status::{AttentionItem, LIST_ATTENTION, SHOW, StatusInfo};
 use crate::status::jobs::{BACKUP, CHECK, SCRUB, all as all_jobs};
-use crate::status::{attention, mail_flow, node_reports, survey};
+use crate::status::{attention, encryption, mail_flow, node_reports, survey};
 
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
@@ -21,10 +21,12 @@ pub(super) fn serve(routes: Routes) -> Routes {
 async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
     let (mut jobs, mut view, mut reports) = (Vec::new(), None, Vec::new());
     let mut trash_days = None;
+    let mut encryption = None;
     if !api.is_store_away() {
         survey::refresh(&api).await;
         reports = node_reports::of_other_nodes(&api).await.unwrap_or_default();
         trash_days = api.administration.trash_days().await.unwrap_or_default();
+        encryption = encryption::new_mail(&api).await.ok();
         jobs = all_jobs(&api).await.unwrap_or_default();
         if let Some(queue) = &api.queue {
             view = queue.recent_view().await.ok();
@@ -50,6 +52,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,
         trash_days,
+        encryption,
         fullest_disk: condition.fullest_disk(),
         keyspace_bytes: condition
             .keyspace_bytes

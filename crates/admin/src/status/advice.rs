@@ -75,6 +75,7 @@ fn usual_advice(kind: Kind) -> Option<&'static str> {
         | Kind::RefusedMail
         | Kind::FailingLogin
         | Kind::MissingScramKeys
+        | Kind::MailKeys
         | Kind::Alert
         | Kind::NotChecked
         | Kind::Unknown => return None,

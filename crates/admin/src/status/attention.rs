@@ -15,7 +15,8 @@ use super::findings::{self, Finding};
 use super::node_reports::{self, NodeReport};
 use super::survey::{self, SurveyAge};
 use super::{
-    alerts, blocked_logins, cassandra, certificates, counted, disk, jobs, mail_flow, notices,
+    alerts, blocked_logins, cassandra, certificates, counted, disk, encryption, jobs, mail_flow,
+    notices,
 };
 use crate::api::jobs::JobOutcome;
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
@@ -214,6 +215,11 @@ impl Attention<'_> {
         if is_of_server && may(Scope::ServiceRead) {
             checks.push(("The nodes", reports.clone().map(|all| self.nodes(all))));
             checks.push(("The jobs", self.jobs().await));
+            let found = encryption::attention_item(self.api).await;
+            checks.push((
+                "The keys for mail",
+                found.map(|item| self.items.extend(item)),
+            ));
             let found = notices::items(self.api, reports.as_deref().unwrap_or_default()).await;
             checks.push(("The notices", found.map(|items| self.items.extend(items))));
         }

@@ -11,6 +11,7 @@ mod cassandra;
 mod certificates;
 mod disk;
 pub(crate) mod dns_findings;
+pub(crate) mod encryption;
 mod findings;
 pub(crate) mod jobs;
 mod kept_survey;

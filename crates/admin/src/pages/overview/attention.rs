@@ -119,6 +119,7 @@ fn details(user: &PageUser, kind: Kind) -> Option<String> {
         | Kind::Unknown => None,
         Kind::StorageAway
         | Kind::StorageFull
+        | Kind::MailKeys
         | Kind::StorageDegraded
         | Kind::FailingCassandraNodes
         | Kind::IncompleteReplicas

@@ -80,6 +80,9 @@ fn this_node(user: &PageUser, status: &StatusInfo, store: &StoreInfo) -> Rows {
         .is_none()
         .then(|| button("/nodes/check", "Check now"));
     rows.add("Storage", storage(status, store), check.unwrap_or_default());
+    if let Some(new_mail) = status.encryption {
+        rows.add("Encryption", sentence(&new_mail.sentence()), "");
+    }
     if store.kind == "embedded" {
         let last = status.last_backup.as_ref().map(|run| {
             html! {

@@ -168,6 +168,9 @@ mod tests {
         "PUT trash",
         // One field of a domain, like its self-service. It would change the promise of removals.
         "PUT domains/*/trash",
+        // They have a job of their own, in `work/encryption.rs`.
+        "POST encryption/use",
+        "POST encryption/retire",
         // They reset what cassmail has found by itself, and finds again while it is true.
         "DELETE limits/accounts/*",
         "DELETE limits/administrators/*",
