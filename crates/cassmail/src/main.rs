@@ -72,6 +72,7 @@ fn run(cli: Cli) -> Outcome {
             commands::sendmail::run(Mode::Submit, &args.arguments, target.config.clone(), run)
         }
         Command::Inbound(command) => call(target, commands::inbound::run, command),
+        Command::Encryption(command) => call(target, commands::encryption::run, command),
         Command::Relay(command) => call(target, commands::relay::run, command),
         Command::Status(args) if args.check => commands::monitoring::check(target, args.json),
         Command::Status(args) if args.test_notice => {

@@ -6,6 +6,7 @@
 
 mod administration;
 mod directory;
+mod encryption;
 mod fingerprint;
 mod hints;
 mod inbound;
@@ -38,6 +39,7 @@ pub(crate) use directory::{
     AccountCommand, AccountQuotaCommand, AliasCommand, AppPasswordCommand, CapsArgs, DomainCommand,
     DomainQuotaCommand, ForwardArgs, LoginService, QuotaArgs, RetentionArgs, SendingLimitsArgs,
 };
+pub(crate) use encryption::EncryptionCommand;
 pub(crate) use fingerprint::Fingerprint;
 pub(crate) use hints::parse;
 pub(crate) use inbound::{EntryArgs, InboundCommand, VacationArgs};
@@ -171,6 +173,9 @@ pub(crate) enum Command {
     /// Check, back up and maintain the store
     #[command(subcommand)]
     Store(StoreCommand),
+    /// Encrypt stored mail, and change its keys
+    #[command(subcommand)]
+    Encryption(EncryptionCommand),
     /// Copy all domains, accounts, aliases and messages to another store
     ///
     /// Messages keep their content, unique IDs (UIDL), sizes and order, and their message IDs if

@@ -15,6 +15,7 @@ pub(crate) mod connect;
 pub(crate) mod copy;
 pub(crate) mod directory;
 pub(crate) mod dns;
+pub(crate) mod encryption;
 pub(crate) mod help;
 mod import;
 pub(crate) mod inbound;

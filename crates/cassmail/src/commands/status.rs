@@ -4,6 +4,7 @@ use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api;
 use cassmail_admin::api::cluster::{ClusterNode, DiskInfo};
+use cassmail_admin::api::encryption::NewMailInfo;
 use cassmail_admin::api::jobs::JobRun;
 use cassmail_admin::api::traffic::{Period, TrafficQuery};
 use cassmail_server::exit::Outcome;
@@ -40,6 +41,7 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
             counts.and_then(|it| it.trash).map(super::trash::amount),
         ),
         ("trash days", status.trash_days.map(|days| days.to_string())),
+        ("encryption", status.encryption.map(NewMailInfo::sentence)),
         ("counted", counts.map(|it| moment(it.counted_at))),
         ("free disk", status.free_disk_bytes.map(size)),
         ("keyspace", status.keyspace_bytes.map(size)),
