@@ -227,7 +227,7 @@ impl Cluster {
     }
 
     /// The lines for `[login]`, followed by the tables of the store.
-    pub(super) fn configuration(&self) -> String {
+    pub(super) fn configuration(&self, key_file_line: &str) -> String {
         // A JSON string is also a valid TOML string.
         let file = |name| json!(self.folder.join(name));
         let nodes = self.readiness.local_nodes.iter().take(MAX_CONTACT_POINTS);
@@ -244,6 +244,7 @@ impl Cluster {
              \n\
              [store]\n\
              secret_file = {}\n\
+             {key_file_line}\
              kind = \"cassandra\"\n\
              \n\
              [store.cassandra]\n\

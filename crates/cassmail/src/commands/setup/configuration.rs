@@ -59,13 +59,13 @@ impl Installation {
     }
 }
 
-/// The text of the file. `listeners` are the default ones, `cluster` has the lines for Cassandra.
+/// The text of the file. `listeners` are the default ones, `store` has the lines for the store.
 pub(super) fn text(
     server: &NewServer,
     [chain, key]: [&Path; 2],
     families: Families,
     listeners: &[Listener],
-    cluster: &str,
+    store: &str,
     installation: Installation,
 ) -> String {
     let NewServer {
@@ -112,7 +112,7 @@ pub(super) fn text(
          # Shorter passwords are refused, also in imports and by the API.\n\
          min_password_length = {ADVISED_PASSWORD_LENGTH}\n\
          {scram}\n\
-         {cluster}\n\
+         {store}\n\
          [tls]\n\
          # After each renewal by certbot, a hook of the package replaces both files.\n\
          certificate = \"{chain}\"\n\

@@ -8,6 +8,7 @@ mod cassandra;
 mod certificate;
 mod configuration;
 mod machine;
+mod mail_keys;
 mod questions;
 mod service_user;
 
@@ -78,6 +79,9 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     };
     setup.write_draft(&listeners)?;
     setup.prepare_store()?;
+    if is_joining || cassmail_server::paths::is_store(Path::new(configuration::DATA_FOLDER)) {
+        setup.check_keys()?;
+    }
     if is_joining {
         print::remark(
             "this server joins the others; their accounts and passwords stay as they are",
@@ -273,13 +277,18 @@ impl Setup<'_> {
 
         let [chain, key] = &certificate::files(folder);
         let families = Families::of_this_machine();
-        let cluster: String = self.cluster.iter().map(Cluster::configuration).collect();
+        let key_file_line = self.adopt_key_file()?;
+        let store = match &self.cluster {
+            Some(cluster) => cluster.configuration(&key_file_line),
+            None if key_file_line.is_empty() => String::new(),
+            None => format!("\n[store]\n{key_file_line}"),
+        };
         let mut text = configuration::text(
             &self.server,
             [chain, key],
             families,
             listeners,
-            &cluster,
+            &store,
             installation,
         );
         text.extend(
