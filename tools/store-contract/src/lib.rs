@@ -12,6 +12,8 @@
 //!    cassmail_store_contract::contract_tests!(MyStore);
 //!    ```
 //!
+//!    A store that writes to a disk adds `encrypted_contract_tests!(MyStore);`.
+//!
 //! 3. Run `cargo test`. Every test appears as `contract::<sentence>` or `model::<sentence>`; the
 //!    doc comment of the function with that name says which promise it is about.
 //!
@@ -37,8 +39,10 @@ pub mod closing;
 pub mod concurrency;
 pub mod crash;
 pub mod delivery;
+mod encrypted;
 mod fixture;
 pub mod item_sets;
+pub mod keys;
 mod list;
 pub mod lookup;
 pub mod model;
@@ -57,6 +61,7 @@ pub mod trash;
 pub mod usages;
 
 pub use back_end::BackEnd;
+pub use encrypted::{Encrypted, key_id, keyring, set_keys};
 pub use fixture::Fixture;
 #[doc(hidden)]
 pub use list::compiled;

@@ -14,13 +14,61 @@ macro_rules! contract_tests {
         }
 
         mod model {
-            $crate::tests_of!(model: [
-                random_histories_agree_with_the_specification,
-                random_histories_with_reopening_agree_with_the_specification,
-                random_histories_with_crashes_agree_with_the_specification,
-                random_histories_with_cancelled_verbs_agree_with_the_specification,
-            ]);
+            $crate::model_tests!();
         }
+    };
+}
+
+/// Creates every test of the suite once more with encryption on, in the module `encrypted::suite`,
+/// and the tests of keys in `encrypted::keys`.
+#[macro_export]
+macro_rules! encrypted_contract_tests {
+    ($subject:ident) => {
+        mod encrypted {
+            fn back_end() -> $crate::BackEnd {
+                $crate::BackEnd::of::<$crate::Encrypted<super::$subject>>()
+            }
+
+            mod suite {
+                $crate::for_all_tests!(tests_of);
+                $crate::model_tests!();
+            }
+
+            mod keys {
+                $crate::for_key_tests!(tests_of);
+            }
+        }
+    };
+}
+
+/// The random histories for a back-end.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! model_tests {
+    () => {
+        $crate::tests_of!(model: [
+            random_histories_agree_with_the_specification,
+            random_histories_with_reopening_agree_with_the_specification,
+            random_histories_with_crashes_agree_with_the_specification,
+            random_histories_with_cancelled_verbs_agree_with_the_specification,
+        ]);
+    };
+}
+
+/// Calls a macro with the tests that need encryption.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! for_key_tests {
+    ($each:ident) => {
+        $crate::$each!(run, keys: [
+            only_the_mail_of_a_missing_key_is_unavailable,
+            no_byte_of_a_queued_message_is_read_without_its_key,
+            no_message_begins_without_the_current_key,
+            a_commit_that_is_repeated_after_a_rotation_gets_a_receipt,
+            a_message_keeps_the_key_with_which_it_began,
+            a_key_is_retired_a_day_after_it_was_current,
+            a_lost_key_is_replaced_and_retired_at_once,
+        ]);
     };
 }
 
@@ -383,6 +431,7 @@ macro_rules! functions_of {
 #[doc(hidden)]
 pub mod compiled {
     for_all_tests!(functions_of);
+    for_key_tests!(functions_of);
 }
 
 #[cfg(test)]
@@ -415,6 +464,7 @@ mod tests {
             include_str!("audit.rs"),
             include_str!("traces.rs"),
             include_str!("queue.rs"),
+            include_str!("keys.rs"),
         ] {
             let tests = source.lines().filter_map(|line| {
                 let name = line.strip_prefix("pub ")?.trim_start_matches("async ");

@@ -20,6 +20,9 @@ const CLUSTER: &str = "cluster";
 
 const STORE: &str = "crates/store-cassandra";
 
+/// The store contract with encryption on.
+const ENCRYPTED_SUITE: &str = "encrypted::suite::";
+
 /// Nodes need not sync their system tables at each change of the schema and each TRUNCATE, which
 /// takes longer than all else: none of them is killed in these tests. It also keeps Cassandra 5.0
 /// from a deadlock: a TRUNCATE that syncs them waits for a change of the schema, and that for it.
@@ -70,13 +73,19 @@ pub(super) fn on_one_node(runner: &TestRunner<'_>, programs: &Programs) -> Resul
     let program = programs.test(BINARY, CLUSTER)?;
     let steps = [
         Step::tests(store, &["contract::"])?.in_core(),
-        Step::tests(store, &["--skip", "contract::"])?,
+        Step::tests(store, &["--skip", "contract::", "--skip", ENCRYPTED_SUITE])?,
         Step::tests(programs.test(SIMULATION, CLUSTER)?, &[])?,
         Step::tests(program, &["--skip", "secured::"])?,
         Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
     ];
     ONE.test(runner, steps)?;
     SECURED.test(runner, [Step::tests(program, &["secured::"])?])
+}
+
+/// The store contract with encryption on, on one node.
+pub(super) fn with_encryption(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+    let store = programs.test(STORE, CLUSTER)?;
+    ONE.test(runner, [Step::tests(store, &[ENCRYPTED_SUITE])?])
 }
 
 /// Rolling upgrades from released versions, on one node.

@@ -106,6 +106,7 @@ fn run_in_two_lanes(runner: &TestRunner<'_>, programs: &Programs, extent: Extent
             clusters::on_one_node(runner, programs)?;
             if extent == Extent::Full {
                 clusters::with_released_versions(runner, programs)?;
+                clusters::with_encryption(runner, programs)?;
                 clusters::with_ldap(runner, programs)?;
             }
             local.run_remaining(runner)

@@ -49,7 +49,7 @@ use std::sync::Arc;
 use cassmail_mail::NodeId;
 use cassmail_store::Store;
 use cassmail_store_cassandra::{Cassandra, Options};
-use cassmail_store_contract::{Subject, contract_tests};
+use cassmail_store_contract::{Subject, contract_tests, encrypted_contract_tests};
 use support::{Keyspace, OffsetClock, send_mail, watch, with_ids_of};
 
 struct TestNode {
@@ -129,3 +129,4 @@ impl Subject for TestNode {
 }
 
 contract_tests!(TestNode);
+encrypted_contract_tests!(TestNode);

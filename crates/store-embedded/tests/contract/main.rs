@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_store::Store;
-use cassmail_store_contract::{Subject, contract_tests};
+use cassmail_store_contract::{Subject, contract_tests, encrypted_contract_tests};
 use cassmail_store_embedded::{Embedded, Options, Pace};
 use tempfile::TempDir;
 
@@ -104,3 +104,4 @@ impl Subject for FolderStore {
 }
 
 contract_tests!(FolderStore);
+encrypted_contract_tests!(FolderStore);
