@@ -7,6 +7,7 @@
 mod child;
 mod copies;
 mod damage;
+mod encryption;
 mod erasure;
 mod folder;
 mod format_backup;
