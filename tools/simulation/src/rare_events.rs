@@ -30,11 +30,15 @@ pub enum RareEvent {
     Hint,
     /// Both sides of a cut change settings of one subject.
     SettingsConflict,
+    /// A key is chosen while another one encrypts new mail.
+    Rotation,
+    /// A cut refuses a change of the key.
+    RotationInCut,
 }
 
 impl RareEvent {
     /// All of them.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self::Takeover,
         Self::FarTakeover,
         Self::SecondCopy,
@@ -45,6 +49,8 @@ impl RareEvent {
         Self::LateWrite,
         Self::Hint,
         Self::SettingsConflict,
+        Self::Rotation,
+        Self::RotationInCut,
     ];
 }
 
@@ -88,6 +94,8 @@ impl RequestWatch {
             RareEvent::SecondCopy => checker.outbound.second_copies(),
             RareEvent::Report => checker.outbound.reports(),
             RareEvent::SettingsConflict => checker.settings.conflicts(),
+            RareEvent::Rotation => checker.keys.rotations,
+            RareEvent::RotationInCut => checker.keys.refusals_in_cuts,
             RareEvent::Sweep => self.sweeps,
             RareEvent::Retirement => self.retirements,
             RareEvent::Healing => self.healings,

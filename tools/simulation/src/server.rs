@@ -24,6 +24,7 @@ use crate::plan::Settings;
 use crate::process::ProcessId;
 use crate::run::Run;
 use crate::time::SimulatedClock;
+use crate::work::encryption::KEYRING;
 
 /// The name of all servers.
 pub(crate) const HOSTNAME: &str = "mx.here.example";
@@ -102,6 +103,9 @@ impl Server {
         let ids = Arc::new(IdMinter::new(NodeId::from_random(random())));
         let mut options = launch.client.options();
         options.minted_by = Some(Arc::clone(&ids));
+        if launch.settings.has_keys {
+            options.keyring = KEYRING.clone();
+        }
         let store = loop {
             match Cassandra::open_on(launch.client.connection(), &options).await {
                 Ok(store) => break store,

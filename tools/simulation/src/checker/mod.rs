@@ -6,6 +6,7 @@
 
 mod accounts;
 mod disturbances;
+mod keys;
 mod mailboxes;
 mod outages;
 mod outbound;
@@ -24,6 +25,7 @@ use crate::process::ProcessId;
 use crate::work::{DOMAIN, MOVING_MAILBOX};
 pub(crate) use accounts::{NameChange, NamedAccount};
 pub(crate) use disturbances::Disturbances;
+use keys::KeyLedger;
 pub(crate) use mailboxes::{Listing, MailboxLedger, Phase};
 pub(crate) use outages::{Excuse, MAX_RECOVERY_TIME, Outages};
 pub(crate) use outbound::{OutboundLedger, QueueListing, Transfer};
@@ -82,6 +84,7 @@ pub(crate) struct Checker {
     pub(crate) accounts: Vec<NamedAccount>,
     pub(crate) settings: SettingsLedger,
     pub(crate) records: RecordLedger,
+    pub(crate) keys: KeyLedger,
 }
 
 impl Checker {
@@ -95,6 +98,7 @@ impl Checker {
             accounts: Vec::new(),
             settings: SettingsLedger::default(),
             records: RecordLedger::default(),
+            keys: KeyLedger::default(),
         }
     }
 

@@ -81,6 +81,13 @@ impl Cuts {
         }
     }
 
+    /// Whether a data center was cut off for a whole period.
+    pub(crate) fn cover(&self, period: &RangeInclusive<Duration>) -> bool {
+        self.0
+            .iter()
+            .any(|cut| cut.period.start() < period.start() && period.end() < cut.period.end())
+    }
+
     /// The data centers that were cut off from the start of `from` to the end of `to`.
     pub(super) fn during(&self, from: &Command, to: &Command) -> impl Iterator<Item = usize> {
         let start = *from.period.start();

@@ -5,6 +5,7 @@
 
 mod faults;
 mod growth;
+mod key_changes;
 
 use std::fmt;
 use std::time::Duration;
@@ -45,12 +46,17 @@ pub(crate) struct MachinePlan {
 
 /// The settings that all servers of a run share.
 #[derive(Debug, Clone, Copy)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent choices of a seed"
+)]
 pub(crate) struct Settings {
     pub(crate) take_over_after: Duration,
     /// Whether the background search for stranded mail runs. It can hide errors of a takeover.
     pub(crate) finds_stranded: bool,
     pub(crate) has_retention: bool,
     pub(crate) has_trace: bool,
+    pub(crate) has_keys: bool,
     pub(crate) trash_days: u16,
 }
 
@@ -112,6 +118,7 @@ impl Plan {
                 finds_stranded: is_days || random.percent(50),
                 has_retention: random.percent(30),
                 has_trace: length == Length::Minutes && random.percent(25),
+                has_keys: false,
                 trash_days: random.clone().fork().pick(&[0, 0, 1, 30]),
             },
             mailboxes: random.between(2, if length == Length::Hours { 2 } else { 4 }),
@@ -134,6 +141,7 @@ impl Plan {
             plan.add_contests(&mut random.fork());
             plan.add_successions(&mut random.fork());
         }
+        plan.add_key_changes(&mut random.clone().fork());
         plan
     }
 
@@ -246,6 +254,7 @@ impl Plan {
                 finds_stranded: true,
                 has_retention: false,
                 has_trace: true,
+                has_keys: false,
                 trash_days: 0,
             },
             mailboxes: 0,

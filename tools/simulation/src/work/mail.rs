@@ -11,7 +11,7 @@ use cassmail_service::SmtpHandler;
 use cassmail_smtp::server::{Note, Options, Session};
 
 use super::dialogue::{Dialogue, peer};
-use super::{MOVING_MAILBOX, PASSWORD};
+use super::{MOVING_MAILBOX, PASSWORD, encryption};
 use crate::checker::Message;
 use crate::peers::{REMOTE_DOMAINS, Treatment};
 use crate::random::Random;
@@ -143,6 +143,7 @@ async fn send(server: &Server, user: Option<&str>, recipients: Vec<String>, mess
             .await;
         if reply.starts_with("250") {
             run.checker().accepted(message, &accepted, acknowledgement);
+            encryption::check_stored(run, began_at, &reply);
         } else if is_certain_failure {
             run.check(|checker| checker.not_stored(message, &accepted));
         }

@@ -5,6 +5,7 @@ pub(crate) mod accounts;
 pub(crate) mod cold;
 pub(crate) mod contest;
 mod dialogue;
+pub(crate) mod encryption;
 mod mail;
 pub(crate) mod poll;
 pub(crate) mod queue;
@@ -67,6 +68,7 @@ pub(crate) enum JobKind {
         step: succession::Step,
     },
     ChangeSetting((settings::Subject, settings::Setting)),
+    ChangeKey,
     Scrub,
 }
 
@@ -113,6 +115,7 @@ impl Job {
             JobKind::ChangeSetting((subject, setting)) => {
                 settings::change(server, subject, setting, random).await;
             }
+            JobKind::ChangeKey => encryption::change_key(server, random).await,
             JobKind::Scrub => drop(scrub::scrub(server, Heal::Nothing).await),
         }
     }
