@@ -9,6 +9,7 @@ mod dots;
 mod embedded_records;
 mod headers;
 mod inbound;
+mod key_files;
 mod ldap_messages;
 mod line_repairs;
 mod lines;
@@ -52,7 +53,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 35] = [
+pub const TARGETS: [Target; 36] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -65,6 +66,7 @@ pub const TARGETS: [Target; 35] = [
     sts_policies::TARGET,
     tls_report_records::TARGET,
     password_hashes::TARGET,
+    key_files::TARGET,
     tables::TARGET,
     plain_text::TARGET,
     proxy_header::TARGET,
