@@ -7,6 +7,7 @@ mod config_files;
 mod copy;
 mod daily_jobs;
 mod directory;
+mod encryption;
 mod end;
 mod first_login;
 mod handover;

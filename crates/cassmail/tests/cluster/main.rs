@@ -9,6 +9,8 @@ mod certificates;
 mod contents;
 mod copy;
 mod daily_jobs;
+#[path = "../e2e/upgrade/encrypted.rs"]
+mod encrypted;
 mod first_contact;
 #[path = "../copy/history.rs"]
 mod history;

@@ -6,6 +6,7 @@ use std::process::Command;
 use cassmail_testbed::{Server, run, settings};
 use parking_lot::Mutex;
 
+use crate::encrypted::rotate_and_lose_a_key;
 use crate::released::{
     COMMAND_TIMEOUT, CONFIGURATION, SENDING, SETTINGS, compare, compare_sending_and_imports,
     folder, log_in_with_old_hashes, read, restore_trash, sending_settings, unpack, write_secret,
@@ -68,6 +69,9 @@ fn check_before_and_after_finish(version: &str, killed_node: &str) {
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
     log_in_with_old_hashes(&server, &expected);
+    if version == "4371a68" {
+        rotate_and_lose_a_key(&mut server, &expected, &[&["scrub", "--verify"]]);
+    }
     restore_trash(&server, &expected);
 }
 

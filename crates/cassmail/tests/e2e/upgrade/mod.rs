@@ -3,6 +3,7 @@
 //!
 //! `tests/upgrade` has the data of each released version, and says how they were created.
 
+mod encrypted;
 mod offered;
 mod released;
 mod scripted;

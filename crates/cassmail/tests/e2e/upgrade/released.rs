@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 /// The password of every account in the data.
-const PASSWORD: &str = "three blue trams";
+pub(crate) const PASSWORD: &str = "three blue trams";
 
 /// The data are kept for ten years, as they were created; the quota is that of the released
 /// configuration.
@@ -160,7 +160,7 @@ pub(crate) fn compare(server: &Server, expected: &Value) {
     }
 }
 
-fn connect(server: &Server) -> Wire {
+pub(crate) fn connect(server: &Server) -> Wire {
     Wire::connect(server.port(Port::Pop3)).expect("it listens")
 }
 

@@ -2,7 +2,9 @@
 
 use cassmail_testbed::Server;
 use serde_json::Value;
+use tempfile::TempDir;
 
+use super::encrypted::rotate_and_lose_a_key;
 use super::released::{
     CONFIGURATION, SENDING, SETTINGS, compare, compare_sending_and_imports, folder,
     log_in_with_old_hashes, missing, read, restore_trash, sending_settings, text, time_until,
@@ -34,7 +36,19 @@ fn the_embedded_store_of_4371a68_opens_completely() {
     check_store_with_queue("4371a68");
 }
 
-fn check_store_with_queue(version: &str) {
+#[test]
+fn the_embedded_store_of_4371a68_serves_old_mail_next_to_encrypted_mail() {
+    let (mut server, expected, _secrets) = serve_store_with_queue("4371a68");
+    rotate_and_lose_a_key(
+        &mut server,
+        &expected,
+        &[&["store", "check"], &["store", "erase"]],
+    );
+    restore_trash(&server, &expected);
+}
+
+/// Returns the server, what it has to contain, and the folder with its secret.
+fn serve_store_with_queue(version: &str) -> (Server, Value, TempDir) {
     let released = folder(version).join("embedded");
     let expected = read(&released.join("expected.json"));
     let secrets = tempfile::tempdir().expect("a temporary folder");
@@ -43,6 +57,11 @@ fn check_store_with_queue(version: &str) {
         unpack(&released.join("data.tar.gz"), place);
         None
     });
+    (server, expected, secrets)
+}
+
+fn check_store_with_queue(version: &str) {
+    let (server, expected, _secrets) = serve_store_with_queue(version);
     compare(&server, &expected);
     compare_sending_and_imports(&server, &expected);
     log_in_with_old_hashes(&server, &expected);
