@@ -14,7 +14,7 @@ use crate::command::{command, output, say};
 /// The clients for the tests: a command that succeeds if the client is complete, and its Debian
 /// package. swaks and Perl's POP3 client need an extra module for TLS, and mutt one for logins,
 /// which are separate packages.
-const CLIENTS: [(&str, &str); 29] = [
+const CLIENTS: [(&str, &str); 33] = [
     ("command -v curl", "curl"),
     ("command -v swaks", "swaks"),
     ("perl -MNet::SSLeay -e 1", "libnet-ssleay-perl"),
@@ -29,6 +29,16 @@ const CLIENTS: [(&str, &str); 29] = [
     ("command -v python3", "python3"),
     ("python3 -m pip --version", "python3-pip"),
     ("/usr/bin/python3 -c 'import dkim'", "python3-dkim"),
+    (
+        "/usr/bin/python3 -c 'import cryptography'",
+        "python3-cryptography",
+    ),
+    ("/usr/bin/python3 -c 'import lz4'", "python3-lz4"),
+    ("/usr/bin/python3 -c 'import xxhash'", "python3-xxhash"),
+    (
+        "/usr/bin/python3 -c 'import zstandard'",
+        "python3-zstandard",
+    ),
     ("command -v php", "php-cli"),
     ("php -m | grep -qx imap", "php-imap"),
     ("ruby -r net/pop -e 1", "ruby"),

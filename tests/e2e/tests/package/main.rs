@@ -4,6 +4,7 @@
 mod certificates;
 mod cluster;
 mod container;
+mod encryption;
 mod fail2ban;
 mod internet;
 mod life;

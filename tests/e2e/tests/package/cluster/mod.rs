@@ -2,6 +2,7 @@
 
 mod cassandra_upgrade;
 mod changes;
+mod encryption;
 mod failing_nodes;
 mod first_contact;
 mod growth;
