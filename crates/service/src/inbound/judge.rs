@@ -37,9 +37,10 @@ const DNS_DELAY: Duration = Duration::from_mins(15);
 const FILTER_DELAY: Duration = Duration::from_hours(1);
 
 /// The header fields by which a retry is known. Some programs write a new message for each attempt.
-/// They get past a filter that is down when its outage is an hour old.
+/// They get past a filter that is down when its outage is an hour old. The subject is left out:
+/// the stored hash would confirm a guess of it, also for encrypted mail.
 const DNS_ATTEMPT: &[&str] = &["From"];
-const FILTER_ATTEMPT: &[&str] = &["From", "To", "Subject", "Message-ID"];
+const FILTER_ATTEMPT: &[&str] = &["From", "To", "Message-ID"];
 
 /// The field of a message that the content filter has not judged.
 const UNCHECKED: &str = "X-Spam-Status: unchecked\r\n";
