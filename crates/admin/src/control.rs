@@ -8,6 +8,7 @@ use std::pin::Pin;
 use cassmail_mail::Domain;
 use cassmail_outbound::CertificateProbe;
 use cassmail_store::Store;
+use cassmail_store::encryption::Keyring;
 use cassmail_telemetry::Metrics;
 
 use crate::api::cluster::{DataCenterInfo, DiskInfo};
@@ -148,6 +149,11 @@ pub trait StoreControl: Send + Sync {
 
     /// The format of a store in a folder.
     fn format(&self) -> Option<FormatInfo>;
+
+    /// The keys that `store.mail_key_file` has now. The process has those of its last reload.
+    fn saved_keys(&self) -> Result<Keyring, String> {
+        Ok(Keyring::default())
+    }
 
     /// The state of the last scrub, if there was one.
     fn last_scrub(&self) -> ControlFuture<'_, Option<ScrubInfo>>;

@@ -36,6 +36,15 @@ pub struct EncryptionInfo {
     pub counted_at: Option<u64>,
 }
 
+impl EncryptionInfo {
+    /// The keys without which no node starts.
+    pub fn required_keys(&self) -> impl Iterator<Item = &MailKeyInfo> {
+        self.keys
+            .iter()
+            .filter(|key| matches!(key.state, MailKeyState::Current | MailKeyState::Required))
+    }
+}
+
 /// How new mail is stored.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 #[schema(as = NewMail)]

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use cassmail_store::encryption::{RotationError, retire_key, use_key};
 
-use super::{Api, ApiResult, Call, Routes};
+use super::{Api, ApiResult, Call, Routes, told};
 use crate::api::encryption::{
     EncryptionInfo, NewMailInfo, RETIRE, RetireKeyRequest, SHOW, USE, UseKeyRequest, UseKeyResult,
 };
@@ -24,6 +24,14 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<EncryptionInfo>> {
 
 async fn choose(api: Api, call: Call<(), Json<UseKeyRequest>>) -> ApiResult<Json<UseKeyResult>> {
     let key = call.input.id;
+
+    // A key that is only in memory would be lost, with its mail, at the next restart.
+    if let Some(id) = key
+        && !told(api.store_control.saved_keys())?.contains(id)
+    {
+        return Err(refusal(&api, RotationError::NotInFile(id)).await);
+    }
+
     let former_format = api.store_control.format();
     if let Err(error) = use_key(&*api.monitoring.store, key, api.clock.wall()).await {
         return Err(refusal(&api, error).await);

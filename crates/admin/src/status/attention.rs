@@ -215,10 +215,10 @@ impl Attention<'_> {
         if is_of_server && may(Scope::ServiceRead) {
             checks.push(("The nodes", reports.clone().map(|all| self.nodes(all))));
             checks.push(("The jobs", self.jobs().await));
-            let found = encryption::attention_item(self.api).await;
+            let found = encryption::items(self.api).await;
             checks.push((
                 "The keys for mail",
-                found.map(|item| self.items.extend(item)),
+                found.map(|items| self.items.extend(items)),
             ));
             let found = notices::items(self.api, reports.as_deref().unwrap_or_default()).await;
             checks.push(("The notices", found.map(|items| self.items.extend(items))));

@@ -4,6 +4,7 @@ use cassmail_store::ReadScope;
 use cassmail_store::encryption::{CurrentKey, KeyCounts, KeyState, Keyring};
 
 use super::attention::item;
+use super::counted;
 use crate::api::encryption::{EncryptionInfo, MailKeyInfo, MailKeyState, NewMailInfo};
 use crate::api::status::{AttentionItem, AttentionKind as Kind, Urgency};
 use crate::server::{Api, ApiResult};
@@ -77,33 +78,79 @@ pub(crate) async fn info(api: &Api) -> ApiResult<EncryptionInfo> {
     })
 }
 
-/// The item for a missing key, or for keys of which none is current. A restored backup may have
-/// turned encryption off.
-pub(super) async fn attention_item(api: &Api) -> ApiResult<Option<AttentionItem>> {
+/// The items about keys: those that are missing, and that none is current.
+pub(super) async fn items(api: &Api) -> ApiResult<Vec<AttentionItem>> {
     let keyring = keyring(api);
     let state = key_state(api).await?;
 
-    let (urgency, sentence, remedy) = match (state.check(&keyring), state.current) {
-        (Err(missing), _) => (
-            Urgency::Now,
-            format!("The {missing}, which this node does not have."),
-            "Restore store.mail_key_file, then: cassmail config reload",
-        ),
-        (Ok(()), CurrentKey::Unknown) => (
-            Urgency::Now,
-            "New mail is deferred, since no key is chosen for it.".to_owned(),
-            "Choose one: cassmail encryption use ID",
-        ),
-        (Ok(()), CurrentKey::None) if !keyring.is_empty() => (
-            Urgency::Soon,
-            "New mail is stored in clear, although store.mail_key_file is set.".to_owned(),
-            "To encrypt it: cassmail encryption use ID",
-        ),
-        (Ok(()), CurrentKey::None | CurrentKey::Key(_)) => return Ok(None),
-    };
-    Ok(Some(AttentionItem {
+    let mut items = Vec::from_iter(current_key_item(state.current, &keyring));
+    if !state.used.is_empty() {
+        items.extend(required_key_item(api, &state, &keyring));
+        let counts = KeyCounts::read(&*api.monitoring.store).await?;
+        items.extend(counts.and_then(|counts| unreadable_mail_item(counts, &keyring)));
+    }
+    Ok(items)
+}
+
+fn key_item(urgency: Urgency, sentence: String, remedy: &str) -> AttentionItem {
+    AttentionItem {
         urgency,
         remedy: Some(remedy.to_owned()),
         ..item(Kind::MailKeys, sentence)
-    }))
+    }
+}
+
+fn current_key_item(current: CurrentKey, keyring: &Keyring) -> Option<AttentionItem> {
+    let (urgency, sentence) = match current {
+        CurrentKey::Unknown => (
+            Urgency::Now,
+            "New mail is deferred, since no key is chosen for it.",
+        ),
+        // A restored backup may have turned encryption off.
+        CurrentKey::None if !keyring.is_empty() => (
+            Urgency::Soon,
+            "New mail is stored in clear, although store.mail_key_file is set.",
+        ),
+        CurrentKey::None | CurrentKey::Key(_) => return None,
+    };
+    Some(key_item(
+        urgency,
+        sentence.to_owned(),
+        "Choose a key: cassmail encryption use ID",
+    ))
+}
+
+fn required_key_item(api: &Api, state: &KeyState, keyring: &Keyring) -> Option<AttentionItem> {
+    if let Err(missing) = state.check(keyring) {
+        return Some(key_item(
+            Urgency::Now,
+            format!("The {missing}, which this node does not have."),
+            "Restore store.mail_key_file, then: cassmail config reload",
+        ));
+    }
+
+    let saved_keys = api.store_control.saved_keys().unwrap_or_default();
+    let missing = state.check(&saved_keys).err()?;
+    Some(key_item(
+        Urgency::Now,
+        format!("The {missing}, which can no longer be read from store.mail_key_file."),
+        "Restore the file before any restart. If there is no copy, export the mailboxes now.",
+    ))
+}
+
+fn unreadable_mail_item(mut counts: KeyCounts, keyring: &Keyring) -> Option<AttentionItem> {
+    counts.messages.retain(|&id, _| !keyring.contains(id));
+    let ids = Vec::from_iter(counts.messages.keys().map(ToString::to_string));
+    let messages = counted(
+        counts.messages.values().sum(),
+        "message lacks its key",
+        "messages lack their key",
+    );
+    (!ids.is_empty()).then(|| {
+        key_item(
+            Urgency::Soon,
+            format!("By the last count, {messages}: {}.", ids.join(", ")),
+            "Put the key back into store.mail_key_file, or remove the mail and count again.",
+        )
+    })
 }

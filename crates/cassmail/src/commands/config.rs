@@ -1,10 +1,19 @@
 //! `config`: prints the defaults, checks the configuration, and shows what is in effect.
 
-use cassmail_config::{DEFAULT, ShownSettings, show};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cassmail_admin::Client;
+use cassmail_admin::api::encryption;
+use cassmail_config::{DEFAULT, Settings, ShownSettings, show};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
+use cassmail_server::runtime::runtime;
 use cassmail_server::settings::{self, Source, Target};
 use cassmail_server::store_owner::StoreOwner;
+use cassmail_server::wiring::mail_keys;
+use cassmail_store::encryption::KeyId;
+use tokio::time::timeout;
 
 use super::config_files::{check_files, is_installed};
 use super::owner_process::{Job, OwnerProcess};
@@ -52,5 +61,19 @@ fn check(target: &Target) -> Outcome<Vec<String>> {
         Some(user) => OwnerProcess::start(&user, &source, Job::CheckConfiguration)?.reply()?,
         None => check_files(&loaded)?,
     });
+    mail_keys::load_required(&loaded.settings, &keys_of_server(&loaded.settings)?)?;
     Ok(advice)
+}
+
+/// The keys without which the running server could not start again; empty if none answers.
+fn keys_of_server(settings: &Settings) -> Outcome<BTreeSet<KeyId>> {
+    /// The check must also work for a server that hangs.
+    const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+    let client = Client::Socket(settings::socket(settings));
+    let request = async { timeout(ANSWER_TIMEOUT, client.ask(&encryption::SHOW, [], ())).await };
+    Ok(match runtime()?.block_on(request) {
+        Ok(Ok(info)) => info.required_keys().map(|key| key.id).collect(),
+        _ => BTreeSet::new(),
+    })
 }

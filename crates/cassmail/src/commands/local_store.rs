@@ -34,7 +34,7 @@ pub(crate) struct LocalStore {
     opened: OpenStore,
     services: Services,
     pub(crate) router: Router,
-    /// The message for the user if the store was just created.
+    /// The message for the user if the store was just created, or its key file is bad.
     pub(crate) remark: Option<String>,
 }
 
@@ -77,6 +77,10 @@ impl LocalStore {
         let remark = is_new.then(|| {
             let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.clone());
             format!("created a new store in {}", folder.display())
+        });
+        let remark = remark.or_else(|| {
+            let failure = wiring::mail_keys::load(settings).err()?;
+            Some(format!("warning: {}", failure.reason()))
         });
         match local_api(settings, &opened).await {
             Ok((services, router)) => Ok(Self {

@@ -15,8 +15,9 @@ use cassmail_server::wiring;
 use cassmail_server::wiring::cluster::{self, MissingSchema};
 use cassmail_server::wiring::mail_keys;
 use cassmail_service::{RecountMode, RecountReport};
+use cassmail_store::ReadScope;
 use cassmail_store::Store;
-use cassmail_store::encryption::Keyring;
+use cassmail_store::encryption::{KeyState, Keyring};
 use cassmail_store_cassandra::scrub::{
     Begin, Bodies, Count, Effect, Finding, Heal, Meaning, Options, Progress, Scrub, ScrubEnd,
     ScrubError, ScrubReport,
@@ -67,6 +68,9 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
         .store;
     let addresses = addresses(&*store, &report).await;
     let recounted = recount(&*store, settings, how, &is_stopped).await;
+    let key_state = KeyState::read(&*store, ReadScope::Local)
+        .await
+        .unwrap_or_default();
     store.close().await.map_err(Failure::unavailable)?;
     let recounted = recounted?;
     if how.json {
@@ -75,7 +79,12 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
         print_report(&report, &addresses, &options.keyring, how);
         print_recount(recounted);
     }
-    verdict(&report)
+
+    verdict(&report)?;
+    match mail_keys::unverified(&key_state, &options.keyring) {
+        Some(reason) if how.verify => Err(Failure::failed(anyhow::anyhow!(reason))),
+        _ => Ok(()),
+    }
 }
 
 /// The addresses of accounts, by which all other commands name them.

@@ -136,11 +136,34 @@ fn a_reload_or_a_start_without_a_used_key_is_refused_with_its_id() {
         "key ID1, which store.mail_key_file",
     );
 
+    fs::remove_file(clinic.server.path("keys")).unwrap();
+    clinic.assert_says(clinic.run("serve").error(78), "ID1");
+    clinic.assert_says(
+        clinic.run("store check").error(1),
+        "not all mail was decrypted",
+    );
+
     let restored = ServerFolder::configured(&MEMORY.replace("memory", "embedded"));
     fs::rename(clinic.server.path("backup"), restored.path("data")).unwrap();
     clinic.assert_says(
         restored.run(&["serve"]).error(78),
         "key ID1, but store.mail_key_file is not set",
+    );
+}
+
+#[test]
+fn keys_that_are_only_in_memory_are_reported_and_not_used() {
+    let clinic = Clinic::new();
+    clinic.write_keys(&["3"]);
+
+    clinic.assert_says(
+        clinic.run("encryption use ID2").error(1),
+        "key ID2 is not in",
+    );
+    clinic.assert_says(clinic.run("config check").error(78), "needs the key ID1");
+    clinic.assert_says(
+        clinic.run("status").done(),
+        "key ID1, which can no longer be read",
     );
 }
 
@@ -299,6 +322,9 @@ fn a_lost_key_holds_back_no_other_mail_in_listings_exports_and_copies() {
     let listing = clinic.run(&format!("mailbox list {BOB} --headers subject"));
     assert_eq!(listing.done().lines().count(), 2);
     clinic.assert_says(listing.done(), "(key ID1 is missing)");
+
+    clinic.run("store check").done();
+    clinic.assert_says(clinic.run("status").done(), "1 message lacks its key: ID1");
 
     let export = clinic.run(&format!("mailbox export {BOB} --mbox ~/export"));
     assert_eq!(export.code, Some(1));

@@ -18,7 +18,7 @@ use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
 use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override, Target};
 use crate::wiring::client_certificates::ClientCertificates;
-use crate::wiring::mail_keys::{self, ReloadableKeys};
+use crate::wiring::mail_keys::{self, ServerKeys};
 use crate::wiring::{self, TlsAvailability};
 
 /// The settings that a reload applies, besides `listener.NAME.bare_newline`. The others need a
@@ -53,7 +53,7 @@ pub(crate) struct Reloadable {
     pub(crate) listeners: Vec<(String, RunningListener)>,
     pub(crate) certificates: Option<Certificates>,
     pub(crate) client_certificates: ClientCertificates,
-    pub(crate) mail_keys: ReloadableKeys,
+    pub(crate) mail_keys: ServerKeys,
     /// Verifies OAuth tokens.
     pub(crate) tokens: Option<Arc<OAuthTokens>>,
     pub(crate) levels: logs::Levels,
@@ -175,7 +175,11 @@ impl Reloader {
         changes.now.extend(changed);
         let now = cassmail_net::ProcessClock::system().wall_micros();
         in_use.report(&self.reloadable.metrics, now);
-        let has_other_keys = self.reloadable.mail_keys.replace(&keyring).await;
+        let has_other_keys = self
+            .reloadable
+            .mail_keys
+            .replace(&new.settings, &keyring)
+            .await;
         // A renewed certificate has the path of the previous one, but other names or another end.
         let after = described();
         for (setting, is_renewed) in [

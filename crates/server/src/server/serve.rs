@@ -32,7 +32,7 @@ use crate::runtime::{admin_runtime, runtime};
 use crate::settings::{self, Override, Target};
 use crate::wiring::client_certificates::ClientCertificates;
 use crate::wiring::cluster::MissingSchema;
-use crate::wiring::mail_keys::{self, ReloadableKeys};
+use crate::wiring::mail_keys::ServerKeys;
 use crate::wiring::outbound::{self, Passwords};
 use crate::wiring::{self, OpenStore};
 
@@ -125,10 +125,7 @@ async fn open_and_serve(
         listeners: Vec::new(),
         certificates,
         client_certificates,
-        mail_keys: ReloadableKeys {
-            store: Arc::clone(&opened.store),
-            keyring: opened.maintenance.keyring.clone(),
-        },
+        mail_keys: ServerKeys::of(&opened),
         tokens,
         levels: logs.levels(),
         metrics,
@@ -398,7 +395,9 @@ impl<'a> Startup<'a> {
 
     /// Does the reads and writes that must precede the first session. A signal may cancel this.
     async fn prepare_store(&self) -> Outcome {
-        mail_keys::check_at_start(self.settings, self.opened).await?;
+        ServerKeys::of(self.opened)
+            .check_at_start(self.settings)
+            .await?;
         wiring::copy_store::take_into_service(self.opened).await?;
         wiring::cluster::note_secrets(self.settings, &*self.opened.store).await;
         self.services.prepare().await;

@@ -183,6 +183,7 @@ impl CopyStore {
 
 /// Opens a store for a copy. Call [`CopyStore::lock`] before it begins.
 pub async fn open_for_copy(settings: &Settings) -> Outcome<CopyStore> {
+    super::mail_keys::load(settings)?;
     let OpenStore {
         store, maintenance, ..
     } = open_store(settings, MissingSchema::Refuse).await?;

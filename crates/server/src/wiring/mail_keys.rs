@@ -1,10 +1,13 @@
 //! Reads `store.mail_key_file`, and compares its keys with those that the store needs.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use arc_swap::ArcSwapOption;
 use cassmail_config::{Settings, read_secret_bytes};
-use cassmail_store::encryption::{KeyCounts, KeyState, Keyring, MissingKeys};
+use cassmail_store::encryption::{KeyCounts, KeyId, KeyState, Keyring, MissingKeys};
 use cassmail_store::{ReadScope, Store};
 
 use super::OpenStore;
@@ -15,7 +18,11 @@ pub(crate) const SETTING: &str = "store.mail_key_file";
 
 /// Reads the key file. Without the setting, the keyring is empty.
 pub fn load(settings: &Settings) -> Outcome<Keyring> {
-    let Some(file) = &settings.store.mail_key_file else {
+    read(settings.store.mail_key_file.as_deref())
+}
+
+fn read(file: Option<&Path>) -> Outcome<Keyring> {
+    let Some(file) = file else {
         return Ok(Keyring::default());
     };
 
@@ -25,56 +32,89 @@ pub fn load(settings: &Settings) -> Outcome<Keyring> {
         .map_err(|error| Failure::configuration(anyhow!("{SETTING}: {}: {error}", file.display())))
 }
 
-/// Fails if the server lacks a key that its store needs.
-pub(crate) async fn check_at_start(settings: &Settings, opened: &OpenStore) -> Outcome {
-    // A node has to start while a part of a cluster is down. It then stores no mail until it knows
-    // the current key, and `status` names missing ones.
-    match KeyState::read(&*opened.store, ReadScope::Local).await {
-        Ok(state) => check(settings, &state, &opened.maintenance.keyring),
-        Err(_) => Ok(()),
+/// Reads the key file, and fails unless it has all required keys.
+pub fn load_required(settings: &Settings, required: &BTreeSet<KeyId>) -> Outcome<Keyring> {
+    let loaded = load(settings);
+    let missing = required - &loaded.as_ref().map(Keyring::ids).unwrap_or_default();
+    if missing.is_empty() {
+        return loaded;
     }
-}
 
-/// Fails unless the keyring has every key that the store has used and not retired.
-fn check(settings: &Settings, state: &KeyState, keyring: &Keyring) -> Outcome {
-    let Err(missing) = state.check(keyring) else {
-        return Ok(());
-    };
-
-    let cause = match &settings.store.mail_key_file {
-        Some(file) => format!("which {SETTING} ({}) does not have", file.display()),
-        None => format!("but {SETTING} is not set"),
+    let cause = match (loaded, &settings.store.mail_key_file) {
+        (Err(failure), _) => format!("but its file is not usable: {}", failure.reason()),
+        (Ok(_), Some(file)) => format!("which {SETTING} ({}) does not have", file.display()),
+        (Ok(_), None) => format!("but {SETTING} is not set"),
     };
     Err(Failure::configuration(anyhow!(
-        "{missing}, {cause}; restore the key file from your copy. To continue without a key and \
-         its mail: cassmail encryption retire ID"
+        "{}, {cause}; restore the key file from your copy or another node. For a lost key, see \
+         docs/manual/encryption.md",
+        MissingKeys(missing)
     )))
 }
 
-/// The keys of a running server, which a reload replaces.
-pub(crate) struct ReloadableKeys {
-    pub(crate) store: Arc<dyn Store>,
+/// The keys of this process, and the file that they came from.
+pub(crate) struct KeyFile {
     pub(crate) keyring: Keyring,
+    path: ArcSwapOption<PathBuf>,
 }
 
-impl ReloadableKeys {
-    /// Reads the key file. Asks the store only if keys were removed, so that other reloads work
-    /// during an outage.
-    pub(crate) async fn read(&self, settings: &Settings) -> Outcome<Keyring> {
-        let new = load(settings)?;
-        if !new.ids().is_superset(&self.keyring.ids()) {
-            let state = KeyState::read(&*self.store, ReadScope::Local)
-                .await
-                .map_err(Failure::unavailable)?;
-            check(settings, &state, &new)?;
+impl KeyFile {
+    /// Has no keys if the file cannot be read: only the open store can name those that it needs.
+    pub(super) fn open(settings: &Settings) -> Self {
+        Self {
+            keyring: load(settings).unwrap_or_default(),
+            path: ArcSwapOption::from_pointee(settings.store.mail_key_file.clone()),
         }
-        Ok(new)
     }
 
-    /// Replaces the keys, and returns whether they have changed.
-    pub(crate) async fn replace(&self, new: &Keyring) -> bool {
-        let has_changed = new.ids() != self.keyring.ids();
-        self.keyring.replace(new);
+    /// The keys that the file has now.
+    pub(super) fn saved_keys(&self) -> Outcome<Keyring> {
+        read(self.path.load().as_deref().map(PathBuf::as_path))
+    }
+}
+
+/// Checks and replaces the keys of a server.
+pub(crate) struct ServerKeys {
+    store: Arc<dyn Store>,
+    file: Arc<KeyFile>,
+}
+
+impl ServerKeys {
+    pub(crate) fn of(opened: &OpenStore) -> Self {
+        Self {
+            store: Arc::clone(&opened.store),
+            file: Arc::clone(&opened.maintenance.key_file),
+        }
+    }
+
+    /// Fails if the key file is bad, or lacks a key that the store needs.
+    pub(crate) async fn check_at_start(&self, settings: &Settings) -> Outcome {
+        // A node has to start while a part of a cluster is down. It then stores no mail until it
+        // knows the current key, and `status` names missing ones.
+        let required = self.required().await.unwrap_or_default();
+        self.file
+            .keyring
+            .replace(&load_required(settings, &required)?);
+        Ok(())
+    }
+
+    /// Reads the key file for a reload. Asks the store only if keys were removed, so that other
+    /// reloads work during an outage.
+    pub(crate) async fn read(&self, settings: &Settings) -> Outcome<Keyring> {
+        let new = load(settings)?;
+        if new.ids().is_superset(&self.file.keyring.ids()) {
+            return Ok(new);
+        }
+        load_required(settings, &self.required().await?)
+    }
+
+    /// Replaces the keys with those of these settings, and returns whether they have changed.
+    pub(crate) async fn replace(&self, settings: &Settings, new: &Keyring) -> bool {
+        let has_changed = new.ids() != self.file.keyring.ids();
+        self.file.keyring.replace(new);
+        self.file
+            .path
+            .store(settings.store.mail_key_file.clone().map(Arc::new));
 
         if has_changed && let Some(encryption) = self.store.encryption() {
             // If this fails, the next heartbeat tells the other nodes.
@@ -82,6 +122,20 @@ impl ReloadableKeys {
         }
         has_changed
     }
+
+    async fn required(&self) -> Outcome<BTreeSet<KeyId>> {
+        let state = KeyState::read(&*self.store, ReadScope::Local).await;
+        Ok(state.map_err(Failure::unavailable)?.required())
+    }
+}
+
+/// Why a check or a scrub could not verify all mail; `None` if no required key is missing.
+pub fn unverified(state: &KeyState, keyring: &Keyring) -> Option<String> {
+    let missing = state.check(keyring).err()?;
+    Some(format!(
+        "the checksums are right, but not all mail was decrypted: {missing}; name its file in \
+         {SETTING}, or in CASSMAIL_STORE__MAIL_KEY_FILE"
+    ))
 }
 
 /// A line for each key whose messages a check or scrub has counted.

@@ -65,14 +65,14 @@ pub struct OpenStore {
 /// Opens the configured store. This may take long: call it before anything is served.
 pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> Outcome<OpenStore> {
     let ids = Arc::new(IdMinter::new(NodeId::from_random(random()?)));
-    let keyring = mail_keys::load(settings)?;
+    let key_file = Arc::new(mail_keys::KeyFile::open(settings));
     let (store, by_kind): (Arc<dyn Store>, _) = match settings.store.kind {
         StoreKind::Memory => (Arc::new(MemoryStore::default()), StoreByKind::Memory),
         StoreKind::Embedded => {
             // Opening may read a long journal. It runs on a blocking thread, so that the caller can
             // be cancelled.
             let options = EmbeddedOptions {
-                keyring: keyring.clone(),
+                keyring: key_file.keyring.clone(),
                 ..embedded_options(settings)
             };
             let opening = tokio::task::spawn_blocking(move || Embedded::open(&options));
@@ -82,13 +82,13 @@ pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> O
             (store, by_kind)
         }
         StoreKind::Cassandra => {
-            let store = cluster::open(settings, &ids, &keyring, missing_schema).await?;
+            let store = cluster::open(settings, &ids, &key_file.keyring, missing_schema).await?;
             (Arc::new(store.clone()), StoreByKind::Cassandra(store))
         }
     };
     let maintenance = StoreMaintenance {
         store: by_kind,
-        keyring,
+        key_file,
         hostname: crate::settings::hostname(settings).to_string(),
         data_dir: settings.identity.data_dir.clone(),
         low_water: settings.embedded.low_water.0,

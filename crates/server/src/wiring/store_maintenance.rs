@@ -30,7 +30,7 @@ use crate::print::count;
 pub struct StoreMaintenance {
     pub(crate) store: StoreByKind,
     /// The keys of the store, which also decrypt its backups.
-    pub(crate) keyring: Keyring,
+    pub(crate) key_file: Arc<mail_keys::KeyFile>,
     /// The name of this server.
     pub(crate) hostname: String,
     pub(crate) data_dir: PathBuf,
@@ -142,7 +142,7 @@ impl StoreControl for StoreMaintenance {
 
     fn open_backup(&self, folder: &Path) -> ControlFuture<'_, Box<dyn Store>> {
         let folder = folder.to_owned();
-        let keyring = self.keyring.clone();
+        let keyring = self.key_file.keyring.clone();
         Box::pin(async move {
             let opening = tokio::task::spawn_blocking(move || open_backup(&folder, keyring));
             opening.await.map_err(|error| error.to_string())?
@@ -152,7 +152,7 @@ impl StoreControl for StoreMaintenance {
     fn open_keyspace(&self, configuration: &Path) -> ControlFuture<'_, Box<dyn Store>> {
         let file = configuration.to_owned();
         Box::pin(async move {
-            let opened = super::cluster::open_snapshot(&file, &self.keyring).await;
+            let opened = super::cluster::open_snapshot(&file, &self.key_file.keyring).await;
             let store: Box<dyn Store> = Box::new(opened.map_err(|failure| failure.reason())?);
             Ok(store)
         })
@@ -162,7 +162,7 @@ impl StoreControl for StoreMaintenance {
         Box::pin(async move {
             match &self.store {
                 StoreByKind::Memory => Err("a store in memory cannot be checked".to_owned()),
-                StoreByKind::Embedded(store) => check(store, &self.keyring).await,
+                StoreByKind::Embedded(store) => check(store, &self.key_file.keyring).await,
                 StoreByKind::Cassandra(_) => Err(
                     "to check and fix a Cassandra store: cassmail scrub; to check its cluster: \
                      cassmail store check --connect"
@@ -217,6 +217,12 @@ impl StoreControl for StoreMaintenance {
             number,
             opened_by: opened_by.to_owned(),
         })
+    }
+
+    fn saved_keys(&self) -> Result<Keyring, String> {
+        self.key_file
+            .saved_keys()
+            .map_err(|failure| failure.reason())
     }
 
     fn last_scrub(&self) -> ControlFuture<'_, Option<ScrubInfo>> {
@@ -506,13 +512,14 @@ async fn check(store: &Embedded, keyring: &Keyring) -> Result<MaintenanceReport,
     let mut key_lines = mail_keys::count_lines(&counts, keyring);
 
     // After a fault, the count may lack messages.
-    if checked.faults.is_empty()
-        && key_state(store)
-            .await
-            .is_ok_and(|state| !state.used.is_empty())
-        && let Err(error) = counts.save(store).await
-    {
-        key_lines.push(format!("warning: {error}"));
+    let state = key_state(store).await.unwrap_or_default();
+    if checked.faults.is_empty() && !state.used.is_empty() {
+        if let Err(error) = counts.save(store).await {
+            key_lines.push(format!("warning: {error}"));
+        }
+        if let Some(reason) = mail_keys::unverified(&state, keyring) {
+            return Err(reason);
+        }
     }
     Ok(check_report(&checked, key_lines))
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use anyhow::{Context as _, anyhow};
-use cassmail_admin::api::encryption::{EncryptionInfo, MailKeyState};
+use cassmail_admin::api::encryption::EncryptionInfo;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use cassmail_store::encryption::MissingKeys;
@@ -43,11 +43,7 @@ impl Setup<'_> {
             .map_err(Failure::software)?;
         let info: EncryptionInfo = serde_json::from_slice(&output.stdout).map_err(|_| stopped())?;
 
-        let missing = info
-            .keys
-            .iter()
-            .filter(|key| matches!(key.state, MailKeyState::Current | MailKeyState::Required))
-            .filter(|key| key.line.is_none());
+        let missing = info.required_keys().filter(|key| key.line.is_none());
         let missing = MissingKeys(missing.map(|key| key.id).collect());
         if missing.0.is_empty() {
             return Ok(());
