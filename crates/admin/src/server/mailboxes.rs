@@ -9,6 +9,7 @@ use cassmail_mail::{Address, MessageId, UnixTime};
 use cassmail_service::administration::mail::{MailboxReport, MessageSummary};
 use cassmail_store::BodyReader;
 use cassmail_telemetry::chain;
+use futures_util::{StreamExt as _, stream};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::mailboxes::{
@@ -139,8 +140,12 @@ async fn show_header(
 /// answer breaks off.
 async fn show_raw(api: Api, call: Call<(Address, MessageId), ()>) -> ApiResult<RawMessage> {
     let (address, id) = call.at;
-    let body = api.administration.message(&address, id).await?;
-    let pieces = futures_util::stream::unfold(Some(body), next_piece);
+    let mut body = api.administration.message(&address, id).await?;
+
+    // Until the first piece is sent, the status can still name a missing key or damage.
+    let first = body.next().await?;
+    let rest = stream::unfold(first.is_some().then_some(body), next_piece);
+    let pieces = stream::iter(first.map(Ok)).chain(rest);
     Ok(RawMessage(Body::from_stream(pieces)))
 }
 
