@@ -151,7 +151,8 @@ fn warn(what: &CopyArgs) {
     if let StoreName::Cassandra(_) = &what.from {
         print::remark(
             "stop all cassmail nodes of the source during the copy: mail that arrives now may not \
-             be copied, and mail that is removed now may be",
+             be copied, and mail that is removed now may be; mail for other servers stays in the \
+             queue of the source",
         );
     }
     if let (StoreName::Cassandra(_), None) = (&what.to, what.pass) {
