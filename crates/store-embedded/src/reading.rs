@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId};
-use cassmail_store::encryption::{BodyDecryptor, PieceError, decrypt_prepended};
+use cassmail_store::encryption::{BodyDecryptor, PieceError, decrypt_value};
 use cassmail_store::queue::QueuedBody;
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
 use xxhash_rust::xxh3::Xxh3;
@@ -74,7 +74,7 @@ pub(crate) async fn open_queued(
 ) -> StoreResult<Box<dyn BodyReader>> {
     let find = |snapshot: &dyn Snapshot| find_queued(snapshot, id);
     let (queued, stored) = open_stored(shared, id, find).await?;
-    let prepended = decrypt_prepended(&shared.keyring, id, &queued.prepended)
+    let prepended = decrypt_value(&shared.keyring, id, &queued.prepended)
         .map_err(|error| error.into_store_error(OPEN))?;
     let sent = QueuedBody::new(stored, queued.skipped, prepended);
     Ok(Box::new(sent))

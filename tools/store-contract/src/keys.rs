@@ -2,8 +2,11 @@
 //! subject.
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, MessageId, UnixTime};
+use cassmail_mail::{AccountId, MessageId, UnixTime, hex};
 use cassmail_store::encryption::{KeyState, RotationError, retire_key, use_key};
+use cassmail_store::sets::{
+    ImportDigest, ImportOrigin, ItemSet, import_origins, put_import_origins, remove_import_origins,
+};
 use cassmail_store::{ErrorKind, ReadScope, Reason, StoreResult};
 
 use crate::fixture::{drain, kind, submit, submit_as};
@@ -170,4 +173,38 @@ pub async fn a_lost_key_is_replaced_and_retired_at_once(fixture: Fixture) {
     let new = submit(store, fixture.mint(), &[hello()], vec![owner(account)]).await;
     fixture.remove(account, &[unreadable]).await;
     assert_eq!(fixture.ids(account).await, [new.unwrap()]);
+}
+
+/// import_origins: the digest of a body would confirm a guessed text.
+pub async fn the_digest_of_an_imported_body_is_encrypted(fixture: Fixture) {
+    let store = &*fixture.store();
+    let account = fixture.account("alice").await;
+    let origins = [ImportOrigin {
+        message: ImportDigest(1),
+        source: ImportDigest(2),
+        key: ImportDigest(0x1234_5678_9abc_def0),
+        is_inbox: false,
+        header: Some(0x1234_5678),
+    }];
+    let stored_items = || store.items(ItemSet::ImportOrigins(account), ReadScope::Local);
+
+    put_import_origins(store, account, &origins).await.unwrap();
+    let (key, value) = stored_items().await.unwrap().pop_first().unwrap();
+    assert!(!(key + &hex(&value)).contains("9abcdef0"));
+
+    rotate(&fixture, Some(2)).await;
+    set_keys(store, &[2]);
+    let without_key = ImportOrigin {
+        key: ImportOrigin::UNKNOWN_KEY,
+        ..origins[0]
+    };
+    assert_eq!(import_origins(store, account).await.unwrap(), [without_key]);
+
+    set_keys(store, &[1, 2]);
+    assert_eq!(import_origins(store, account).await.unwrap(), origins);
+
+    remove_import_origins(store, account, &origins)
+        .await
+        .unwrap();
+    assert!(stored_items().await.unwrap().is_empty());
 }

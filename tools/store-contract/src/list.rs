@@ -68,6 +68,7 @@ macro_rules! for_key_tests {
             a_message_keeps_the_key_with_which_it_began,
             a_key_is_retired_a_day_after_it_was_current,
             a_lost_key_is_replaced_and_retired_at_once,
+            the_digest_of_an_imported_body_is_encrypted,
         ]);
     };
 }

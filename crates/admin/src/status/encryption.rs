@@ -18,11 +18,6 @@ impl From<CurrentKey> for NewMailInfo {
     }
 }
 
-fn keyring(api: &Api) -> Keyring {
-    let encryption = api.monitoring.store.encryption();
-    encryption.map_or_else(Keyring::default, |encryption| encryption.keyring().clone())
-}
-
 async fn key_state(api: &Api) -> ApiResult<KeyState> {
     Ok(KeyState::read(&*api.monitoring.store, ReadScope::Local).await?)
 }
@@ -35,7 +30,7 @@ pub(crate) async fn new_mail(api: &Api) -> ApiResult<NewMailInfo> {
 /// Describes each key, in the order of this node's file.
 pub(crate) async fn info(api: &Api) -> ApiResult<EncryptionInfo> {
     let store = &*api.monitoring.store;
-    let keyring = keyring(api);
+    let keyring = Keyring::of(&*api.monitoring.store);
     let state = key_state(api).await?;
     let counts = KeyCounts::read(store).await?;
 
@@ -80,7 +75,7 @@ pub(crate) async fn info(api: &Api) -> ApiResult<EncryptionInfo> {
 
 /// The items about keys: those that are missing, and that none is current.
 pub(super) async fn items(api: &Api) -> ApiResult<Vec<AttentionItem>> {
-    let keyring = keyring(api);
+    let keyring = Keyring::of(&*api.monitoring.store);
     let state = key_state(api).await?;
 
     let mut items = Vec::from_iter(current_key_item(state.current, &keyring));
@@ -140,7 +135,7 @@ fn required_key_item(api: &Api, state: &KeyState, keyring: &Keyring) -> Option<A
 
 fn unreadable_mail_item(mut counts: KeyCounts, keyring: &Keyring) -> Option<AttentionItem> {
     counts.messages.retain(|&id, _| !keyring.contains(id));
-    let ids = Vec::from_iter(counts.messages.keys().map(ToString::to_string));
+    let ids: Vec<_> = counts.messages.keys().map(ToString::to_string).collect();
     let messages = counted(
         counts.messages.values().sum(),
         "message lacks its key",

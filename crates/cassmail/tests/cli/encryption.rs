@@ -26,6 +26,10 @@ fn key(digit: &str) -> String {
     digit.repeat(64)
 }
 
+fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
 impl Clinic {
     fn new() -> Self {
         let settings = MEMORY.replace("\"memory\"", "\"embedded\"\nmail_key_file = \"keys\"");
@@ -65,13 +69,12 @@ impl Clinic {
     }
 
     fn run(&self, command: &str) -> CommandResult {
-        self.server
-            .run(&Vec::from_iter(self.expand(command).split(' ')))
+        self.server.run(&words(&self.expand(command)))
     }
 
     /// Runs a command on another data folder, with the server's key file.
     fn run_on(&self, folder: &str, command: &str) -> CommandResult {
-        let mut command = cassmail(&Vec::from_iter(command.split(' ')));
+        let mut command = cassmail(&words(command));
         command
             .arg("--data")
             .arg(self.server.path(folder))
@@ -80,7 +83,7 @@ impl Clinic {
     }
 
     fn run_without_configuration(&self, command: &str) -> CommandResult {
-        run(&Vec::from_iter(self.expand(command).split(' ')))
+        run(&words(&self.expand(command)))
     }
 
     #[track_caller]
@@ -108,7 +111,7 @@ impl Clinic {
         self.server.stop();
         self.write_keys(&["2"]);
         self.run("encryption use ID2").done();
-        self.run("encryption retire ID1").done();
+        self.run("encryption retire ID1 --yes").done();
         self.import("second");
     }
 }
@@ -143,7 +146,7 @@ fn a_reload_or_a_start_without_a_used_key_is_refused_with_its_id() {
         "not all mail was decrypted",
     );
 
-    let restored = ServerFolder::configured(&MEMORY.replace("memory", "embedded"));
+    let restored = ServerFolder::configured(&MEMORY.replace("\"memory\"", "\"embedded\""));
     fs::rename(clinic.server.path("backup"), restored.path("data")).unwrap();
     clinic.assert_says(
         restored.run(&["serve"]).error(78),
@@ -354,4 +357,16 @@ fn a_backup_is_restored_with_a_retired_key() {
     clinic.write_keys(&["2", "1"]);
     clinic.assert_says(clinic.run(&restore).done(), "1 message restored");
     clinic.assert_says(clinic.run("store check").done(), "key ID2: 2 messages");
+}
+
+#[test]
+fn a_repeated_import_stores_nothing_after_a_rotation_or_without_the_old_key() {
+    let mut clinic = Clinic::new();
+    clinic.run("encryption use ID2").done();
+    clinic.import("first");
+    clinic.lose_first_key();
+    clinic.import("first");
+
+    let listing = clinic.run(&format!("mailbox list {BOB}"));
+    assert_eq!(listing.done().lines().count(), 2);
 }

@@ -253,7 +253,11 @@ impl Matcher<'_> {
         };
         // The keys of archives are digests of whole messages.
         let key = self.old.key(message);
-        let is_other = |one: &ImportOrigin| !one.is_inbox && one.header.is_some() && one.key != key;
+        let is_other = |origin: &ImportOrigin| {
+            !origin.is_inbox
+                && origin.header.is_some()
+                && ![key, ImportOrigin::UNKNOWN_KEY].contains(&origin.key)
+        };
         if !self.old.is_whole && self.here.origins_of(id).iter().any(is_other) {
             return Ok(false);
         }

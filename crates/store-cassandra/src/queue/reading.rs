@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{EntryId, MessageId};
-use cassmail_store::encryption::{KeyId, decrypt_prepended};
+use cassmail_store::encryption::{KeyId, decrypt_value};
 use cassmail_store::queue::{QueueEntry, QueuedBody};
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 use scylla::deserialize::row::DeserializeRow;
@@ -151,7 +151,7 @@ impl Core {
         let remote = message.delivery.remote.as_deref();
         let skipped = remote.map_or(0, |remote| remote.skipped);
         let prepended = remote.map_or(&[][..], |remote| &remote.prepended);
-        let prepended = decrypt_prepended(&self.keyring, id, prepended)
+        let prepended = decrypt_value(&self.keyring, id, prepended)
             .map_err(|error| error.into_store_error(OPEN))?;
         Ok(Box::new(QueuedBody::new(body, skipped, prepended)))
     }

@@ -6,7 +6,9 @@ use cassmail_mail::AccountId;
 
 use super::{Copier, CopyError, CopyFault};
 use crate::directory::{Administrator, DomainEntry, LoginRecord, Token};
-use crate::sets::{ItemSet, SetOwner, further_senders, put_further_senders};
+use crate::sets::{
+    ItemSet, SetOwner, convert_import_origins, further_senders, put_further_senders,
+};
 use crate::trash::{note_domain_trash, put_trash_days, trash_days};
 use crate::{Feature, ReadScope, Record, Records as _, item_changes};
 
@@ -238,13 +240,19 @@ impl Copier<'_> {
     }
 
     async fn copy_items(&self, from: ItemSet, set: ItemSet) -> Result<(), CopyError> {
-        let in_source = self
+        let mut in_source = self
             .source
             .items(from, ReadScope::Local)
             .await
             .map_err(CopyError::Source)?;
         if in_source.is_empty() && self.mirror.is_none() {
             return Ok(());
+        }
+
+        if let ItemSet::ImportOrigins(account) = set {
+            in_source = convert_import_origins(in_source, account, &**self.source, &**self.target)
+                .await
+                .map_err(CopyError::Target)?;
         }
 
         let in_target = self

@@ -12,11 +12,11 @@ use crate::{ErrorKind, Reason, StoreError, StoreResult};
 const ENCRYPT: &str = "encrypt the message";
 
 /// The bit of a codec byte that says that the piece is encrypted, whatever its compression. It is
-/// also the first byte of encrypted prepended lines: those in clear begin with an ASCII field name.
+/// also the first byte of an encrypted value.
 const ENCRYPTED: u8 = 0x80;
 
-/// The number with which the prepended lines of a queued message are authenticated.
-const PREPENDED_NUMBER: u64 = u64::MAX;
+/// The number with which a value is authenticated; no piece has it.
+const VALUE_NUMBER: u64 = u64::MAX;
 
 /// A piece of a body, after its compression.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,15 +132,23 @@ impl BodyEncryptor {
     /// Encrypts the lines that other servers get before the message. A DKIM signature has a hash
     /// of the body (RFC 6376 3.7), which would confirm a guessed text.
     pub fn encrypt_prepended(&self, delivery: &mut Delivery) -> StoreResult<()> {
-        if let Some(key) = &self.key
-            && let Some(remote) = &mut delivery.remote
+        if let Some(remote) = &mut delivery.remote
+            && self.key.is_some()
             && !remote.prepended.is_empty()
         {
-            let associated = prepended_data(self.message, remote.prepended.len());
-            let encrypted = encrypt(key, associated, &remote.prepended)?;
-            remote.prepended = [&[ENCRYPTED], &encrypted[..]].concat().into();
+            remote.prepended = self.encrypt_value(&remote.prepended)?.into();
         }
         Ok(())
+    }
+
+    /// Encrypts a small value that is stored apart from the body, and begins with an ASCII byte
+    /// where it is stored in clear.
+    pub(crate) fn encrypt_value(&self, plain: &[u8]) -> StoreResult<Vec<u8>> {
+        let Some(key) = &self.key else {
+            return Ok(plain.to_vec());
+        };
+        let encrypted = encrypt(key, value_data(self.message, plain.len()), plain)?;
+        Ok([&[ENCRYPTED], &encrypted[..]].concat())
     }
 }
 
@@ -151,25 +159,32 @@ fn encrypt(key: &MailKey, associated: AssociatedData, plain: &[u8]) -> StoreResu
     })
 }
 
-fn prepended_data(message: MessageId, length: usize) -> AssociatedData {
+fn value_data(message: MessageId, length: usize) -> AssociatedData {
     AssociatedData {
         message,
-        number: PREPENDED_NUMBER,
+        number: VALUE_NUMBER,
         codec: ENCRYPTED,
         length: u32::try_from(length).unwrap_or(u32::MAX),
     }
 }
 
-/// The size in bytes that the stored prepended lines of a queued message have in clear.
-pub(crate) fn prepended_size(stored: &[u8]) -> usize {
+/// Splits after an encrypted value of `size` plain bytes; `None` if the bytes begin with none.
+pub(crate) fn split_encrypted_value(stored: &[u8], size: usize) -> Option<(&[u8], &[u8])> {
+    stored
+        .split_at_checked(1 + OVERHEAD + size)
+        .filter(|(value, _)| value[0] == ENCRYPTED)
+}
+
+/// The size in bytes that a stored value has in clear.
+pub(crate) fn value_size(stored: &[u8]) -> usize {
     match stored {
         [ENCRYPTED, encrypted @ ..] => encrypted.len().saturating_sub(OVERHEAD),
         clear => clear.len(),
     }
 }
 
-/// Returns the stored prepended lines of a queued message in clear.
-pub fn decrypt_prepended(
+/// Returns a stored value in clear, such as the prepended lines of a queued message.
+pub fn decrypt_value(
     keyring: &Keyring,
     message: MessageId,
     stored: &[u8],
@@ -180,7 +195,7 @@ pub fn decrypt_prepended(
 
     let id = KeyId(*encrypted.first_chunk().ok_or(PieceError::Damaged)?);
     let key = keyring.get(id).ok_or(PieceError::MissingKey(id))?;
-    key.decrypt(prepended_data(message, prepended_size(stored)), encrypted)
+    key.decrypt(value_data(message, value_size(stored)), encrypted)
         .ok_or(PieceError::Damaged)
 }
 

@@ -8,6 +8,7 @@ use cassmail_mail::MessageId;
 use parking_lot::RwLock;
 
 use super::key::{KEY_SIZE, KeyId, MailKey, decode_hex};
+use crate::Store;
 
 /// Maximum number of keys in a file: each heartbeat carries their IDs.
 const MAX_KEYS: usize = 256;
@@ -93,6 +94,13 @@ impl Keyring {
             1..=MAX_KEYS => Ok(Self(Arc::new(RwLock::new(keys)))),
             _ => Err(KeyFileError::TooLarge),
         }
+    }
+
+    /// The keys with which a store was opened; empty if it cannot encrypt.
+    pub fn of(store: &dyn Store) -> Self {
+        store
+            .encryption()
+            .map_or_else(Self::default, |encryption| encryption.keyring().clone())
     }
 
     /// Replaces all keys. A message that is being written or read keeps its key.
@@ -190,7 +198,7 @@ mod tests {
             "X\r\nY\r\n",
             "# old\rX\r# new\rY\r",
             "\u{feff}X\r\n\u{feff}Y\r\n",
-            "\n\t X  # für 2027\n\nY \n\n",
+            "\n\t X  # f\u{fc}r 2027\n\nY \n\n",
         ] {
             assert_eq!(parse(form).as_ref(), Ok(&clean), "{form:?}");
         }

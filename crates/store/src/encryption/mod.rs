@@ -20,8 +20,8 @@ mod state;
 
 use std::collections::BTreeSet;
 
-pub(crate) use self::body::prepended_size;
-pub use self::body::{BodyDecryptor, BodyEncryptor, Piece, PieceError, decrypt_prepended};
+pub use self::body::{BodyDecryptor, BodyEncryptor, Piece, PieceError, decrypt_value};
+pub(crate) use self::body::{split_encrypted_value, value_size};
 pub use self::key::{KeyId, KeyIdError};
 pub use self::keyring::{KeyFileError, Keyring};
 pub use self::rotation::{MissingKeys, RotationError, retire_key, use_key};

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cassmail_mail::RemoteDelivery;
 
-use crate::encryption::prepended_size;
+use crate::encryption::value_size;
 use crate::{BodyReader, StoreFuture, StoreResult};
 
 /// Maximum size of a piece of the prepended lines, in bytes.
@@ -30,7 +30,7 @@ impl QueuedBody {
 
     /// The size in bytes if `stored` bytes were stored.
     pub fn size(stored: u64, remote: &RemoteDelivery) -> u64 {
-        let prepended = u64::try_from(prepended_size(&remote.prepended)).unwrap_or(u64::MAX);
+        let prepended = u64::try_from(value_size(&remote.prepended)).unwrap_or(u64::MAX);
         stored
             .saturating_sub(remote.skipped)
             .saturating_add(prepended)

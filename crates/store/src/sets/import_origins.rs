@@ -1,11 +1,19 @@
 //! From which sources the imported messages of a mailbox came, and how they are recognized there.
 //!
 //! Messages that older versions have imported have no origin.
+//!
+//! The key of an archive's origin is a digest of the body, which would confirm a guessed text. So
+//! it is encrypted like mail.
 
-use cassmail_mail::AccountId;
+use std::collections::HashSet;
 
+use cassmail_mail::{AccountId, MessageId};
+
+use crate::encryption::{
+    BodyEncryptor, CurrentKey, KeyState, Keyring, PieceError, decrypt_value, split_encrypted_value,
+};
 use crate::sets::{ImportDigest, ItemSet};
-use crate::{ItemSets, Items, ReadScope, StoreResult};
+use crate::{ItemSets, Items, ReadScope, Store, StoreResult};
 
 /// Says that a source has a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +37,10 @@ const WITHDRAWALS: &str = "withdrawals";
 const MAX_CHANGE_SIZE: usize = 4096;
 
 impl ImportOrigin {
+    /// Stands for a key that cannot be decrypted any more: origins outlive their messages, and so
+    /// the mail keys of those.
+    pub const UNKNOWN_KEY: ImportDigest = ImportDigest(0);
+
     fn item_key(&self) -> String {
         let parts = [self.message.0, self.source.0, self.key.0];
         parts.map(|part| format!("{part:016x}")).concat()
@@ -38,6 +50,19 @@ impl ImportOrigin {
         let mut value = vec![u8::from(self.is_inbox)];
         value.extend(self.header.into_iter().flat_map(u32::to_be_bytes));
         (self.item_key(), value)
+    }
+
+    /// Puts the encrypted key before the value, and a keyed hash in its place.
+    fn encrypted_item(&self, encryptor: &BodyEncryptor) -> StoreResult<(String, Vec<u8>)> {
+        let hash = encryptor.stored_hash(u128::from(self.message.0) << 64 | u128::from(self.key.0));
+        let hidden = Self {
+            key: ImportDigest((hash >> 64) as u64),
+            ..*self
+        };
+
+        let (key, value) = hidden.item();
+        let encrypted = encryptor.encrypt_value(&self.key.0.to_be_bytes())?;
+        Ok((key, [encrypted, value].concat()))
     }
 
     fn of_item(key: &str, value: &[u8]) -> Option<Self> {
@@ -56,45 +81,141 @@ impl ImportOrigin {
     }
 }
 
+/// The origins of one account in one store.
+struct OriginSet<'s> {
+    store: &'s dyn Store,
+    account: AccountId,
+    keyring: Keyring,
+}
+
+impl<'s> OriginSet<'s> {
+    fn new(store: &'s dyn Store, account: AccountId) -> Self {
+        Self {
+            store,
+            account,
+            keyring: Keyring::of(store),
+        }
+    }
+
+    fn name(&self) -> ItemSet {
+        ItemSet::ImportOrigins(self.account)
+    }
+
+    /// Encrypted origins are bound to their account, as pieces are to their message.
+    fn binding(&self) -> MessageId {
+        MessageId::from_key(self.account.to_key())
+    }
+
+    /// Calls `found` with the key of each item and its origin.
+    fn decode(&self, items: &Items, mut found: impl FnMut(&str, ImportOrigin)) -> StoreResult<()> {
+        for (key, value) in items.iter().filter(|(key, _)| *key != WITHDRAWALS) {
+            let origin = self.decode_item(key, value);
+            found(key, origin.ok_or_else(|| self.name().corrupt())?);
+        }
+        Ok(())
+    }
+
+    /// Returns `None` for a damaged item.
+    fn decode_item(&self, item_key: &str, value: &[u8]) -> Option<ImportOrigin> {
+        let Some((encrypted, rest)) = split_encrypted_value(value, size_of::<u64>()) else {
+            return ImportOrigin::of_item(item_key, value);
+        };
+
+        let key = match decrypt_value(&self.keyring, self.binding(), encrypted) {
+            Ok(plain) => ImportDigest(u64::from_be_bytes(plain.try_into().ok()?)),
+            Err(PieceError::MissingKey(_)) => ImportOrigin::UNKNOWN_KEY,
+            Err(PieceError::Damaged) => return None,
+        };
+        Some(ImportOrigin {
+            key,
+            ..ImportOrigin::of_item(item_key, rest)?
+        })
+    }
+
+    async fn encode(&self, origins: &[ImportOrigin]) -> StoreResult<Items> {
+        let current = if origins.iter().all(|origin| origin.is_inbox) {
+            CurrentKey::None
+        } else {
+            KeyState::read(self.store, ReadScope::Local).await?.current
+        };
+
+        let encryptor = BodyEncryptor::new(&self.keyring, current, self.binding())?;
+        let encode = |origin: &ImportOrigin| match current {
+            CurrentKey::Key(_) if !origin.is_inbox => origin.encrypted_item(&encryptor),
+            _ => Ok(origin.item()),
+        };
+        origins.iter().map(encode).collect()
+    }
+}
+
 /// The origins of the imported messages of an account, also of those that were removed or are not
 /// stored yet, in the order of [`ImportOrigin::message`].
 pub async fn import_origins(
-    store: &(impl ItemSets + ?Sized),
+    store: &dyn Store,
     account: AccountId,
 ) -> StoreResult<Vec<ImportOrigin>> {
-    let decode = |items: &Items| {
-        let origins = items.iter().filter(|(key, _)| *key != WITHDRAWALS);
-        let origins = origins.map(|(key, value)| ImportOrigin::of_item(key, value));
-        origins.collect()
-    };
-    let set = ItemSet::ImportOrigins(account);
-    set.read(store, ReadScope::Local, decode).await
+    let set = OriginSet::new(store, account);
+    let items = store.items(set.name(), ReadScope::Local).await?;
+
+    let mut origins = Vec::new();
+    set.decode(&items, |_, origin| origins.push(origin))?;
+    Ok(origins)
 }
 
 /// Adds to the [`import_origins`]. Durable with the answer, and harmless to repeat.
 pub async fn put_import_origins(
-    store: &(impl ItemSets + ?Sized),
+    store: &dyn Store,
     account: AccountId,
     origins: &[ImportOrigin],
 ) -> StoreResult<()> {
+    let set = OriginSet::new(store, account);
     for origins in origins.chunks(MAX_CHANGE_SIZE) {
-        let changes = origins.iter().map(ImportOrigin::item).collect();
-        ItemSet::ImportOrigins(account)
-            .write(store, changes)
-            .await?;
+        set.name().write(store, set.encode(origins).await?).await?;
     }
     Ok(())
 }
 
 /// Removes from the [`import_origins`]. Durable with the answer, and harmless to repeat.
 pub async fn remove_import_origins(
-    store: &(impl ItemSets + ?Sized),
+    store: &dyn Store,
     account: AccountId,
     origins: &[ImportOrigin],
 ) -> StoreResult<()> {
-    let changes = origins.iter().map(|origin| (origin.item_key(), Vec::new()));
-    let changes = changes.collect();
-    ItemSet::ImportOrigins(account).write(store, changes).await
+    let set = OriginSet::new(store, account);
+    let mut keys: HashSet<_> = origins.iter().map(ImportOrigin::item_key).collect();
+
+    // The key of an encrypted item depends on the mail key of its time.
+    if !keys.is_empty() && !set.keyring.is_empty() {
+        let items = store.items(set.name(), ReadScope::Local).await?;
+        set.decode(&items, |key, origin| {
+            if keys.contains(&origin.item_key()) {
+                keys.insert(key.to_owned());
+            }
+        })?;
+    }
+    set.name().remove(store, Vec::from_iter(keys)).await
+}
+
+/// Turns the items of an account's origins in one store into those for another one, which may have
+/// another mail key.
+pub(crate) async fn convert_import_origins(
+    mut items: Items,
+    account: AccountId,
+    source: &dyn Store,
+    target: &dyn Store,
+) -> StoreResult<Items> {
+    let source = OriginSet::new(source, account);
+    let target = OriginSet::new(target, account);
+    if source.keyring.is_empty() && target.keyring.is_empty() {
+        return Ok(items);
+    }
+
+    let mut origins = Vec::new();
+    source.decode(&items, |_, origin| origins.push(origin))?;
+
+    let mut converted = target.encode(&origins).await?;
+    converted.extend(items.remove_entry(WITHDRAWALS));
+    Ok(converted)
 }
 
 /// How often imports have removed messages from the mailbox of an account.

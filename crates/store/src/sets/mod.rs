@@ -18,6 +18,7 @@ mod tls_sessions;
 mod user_page;
 
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
+pub(crate) use import_origins::convert_import_origins;
 pub use import_origins::{
     ImportOrigin, count_import_withdrawal, import_origins, import_withdrawals, put_import_origins,
     remove_import_origins,
