@@ -82,7 +82,15 @@ impl Core {
             return Ok(());
         }
 
-        self.put_revoked_mark(verb, first_account(address)).await
+        // Without its mark, the row of a new alias is not written, so its result is certain.
+        let creates_alias =
+            matches!(new, AddressEntry::Alias { .. }) && !old.is_some_and(AddressEntry::is_in_use);
+        match self.put_revoked_mark(verb, first_account(address)).await {
+            Err(error) if creates_alias && self.session.breaker.is_open() => {
+                Err(error.without_data_centers(&self.absent_data_centers()))
+            }
+            result => result,
+        }
     }
 
     pub(crate) async fn put_revoked_mark(&self, verb: Verb, account: AccountId) -> StoreResult<()> {
