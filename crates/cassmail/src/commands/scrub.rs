@@ -68,9 +68,7 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
         .store;
     let addresses = addresses(&*store, &report).await;
     let recounted = recount(&*store, settings, how, &is_stopped).await;
-    let key_state = KeyState::read(&*store, ReadScope::Local)
-        .await
-        .unwrap_or_default();
+    let key_state = KeyState::read(&*store, ReadScope::Local).await;
     store.close().await.map_err(Failure::unavailable)?;
     let recounted = recounted?;
     if how.json {
@@ -81,9 +79,14 @@ async fn scrub(settings: &Settings, how: &cli::ScrubArgs) -> Outcome {
     }
 
     verdict(&report)?;
+    if !how.verify {
+        return Ok(());
+    }
+
+    let key_state = key_state.map_err(Failure::unavailable)?;
     match mail_keys::unverified(&key_state, &options.keyring) {
-        Some(reason) if how.verify => Err(Failure::failed(anyhow::anyhow!(reason))),
-        _ => Ok(()),
+        Some(reason) => Err(Failure::failed(anyhow::anyhow!(reason))),
+        None => Ok(()),
     }
 }
 
