@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use cassmail_mail::MessageId;
+use cassmail_store::compression::Codec;
 use cassmail_store::encryption::{BodyDecryptor, BodyEncryptor, Keyring};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
@@ -91,7 +92,7 @@ fn chunk(octets: &[u8]) -> Option<Decoded> {
     let mut encryptor = BodyEncryptor::in_clear(id);
     let mut encoded = Vec::new();
     for frame in &read {
-        encoded.extend(frames::encode(frame, frames::Codec::Zstd, &mut encryptor).ok()?);
+        encoded.extend(frames::encode(frame, Codec::Zstd, &mut encryptor).ok()?);
     }
     let text = format!("{read:?}");
     let encoded = Some(encoded);
@@ -132,7 +133,7 @@ mod tests {
     #[test]
     fn valid_records_are_described_and_other_bytes_are_rejected() {
         let mut encryptor = BodyEncryptor::in_clear(MessageId::from_key([0; 16]));
-        let octets = frames::encode(&"to be".into(), frames::Codec::Zstd, &mut encryptor).unwrap();
+        let octets = frames::encode(&"to be".into(), Codec::Zstd, &mut encryptor).unwrap();
         let chunk = describe(StoredFormat::Chunk, &octets).unwrap();
         assert_eq!(chunk.encoded.as_deref(), Some(&octets[..]));
         assert!(chunk.text.contains("to be"), "{}", chunk.text);

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub use cassmail_store::compression::Codec;
 use cassmail_store::encryption::Keyring;
 
 const MIB: u64 = 1024 * 1024;
@@ -33,18 +34,6 @@ pub struct Options {
     pub open_files: usize,
     /// Disk space for the message trace, in bytes; beyond that, the oldest files are removed.
     pub trace_size: u64,
-}
-
-/// How bodies are stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Codec {
-    /// Uncompressed.
-    #[default]
-    Plain,
-    /// LZ4, each piece by itself; pieces that do not get smaller are stored uncompressed.
-    Lz4,
-    /// zstd, each piece by itself. The first message raises the format of the store to 3.
-    Zstd,
 }
 
 /// The pauses between steps of maintenance: cleaning, emptying the maildrops of removed accounts,

@@ -31,6 +31,7 @@
 //! Read first: [`Maildrops`], [`StoreError`], [`directory::AddressEntry`]; for tests
 //! [`MemoryStore`].
 
+pub mod compression;
 pub mod copy;
 mod delivered;
 pub mod directory;
@@ -45,7 +46,6 @@ mod shared_secrets;
 pub mod traces;
 mod traits;
 pub mod trash;
-pub mod zstd;
 
 pub use delivered::{DeliveredBody, delivered_size, delivered_surrogate_size};
 pub use error::{ErrorKind, Reason, StoreError, StoreFuture, StoreResult};

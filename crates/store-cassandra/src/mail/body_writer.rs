@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use cassmail_mail::{AccountId, MessageId};
+use cassmail_store::compression::Codec;
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{ErrorKind, Feature, Reason, StoreError, StoreResult};
 use tokio::task::{JoinError, JoinSet};
@@ -19,7 +20,7 @@ use crate::link::transfer::{Priority, Transfer};
 use crate::link::window::WindowPermit;
 use crate::mail::delivery::unlisted;
 use crate::mail::first_use::IdUse;
-use crate::mail::frames::{self, Codec, FORMAT, MAX_CHUNK_SIZE, MAX_FRAME_SIZE};
+use crate::mail::frames::{self, FORMAT, MAX_CHUNK_SIZE, MAX_FRAME_SIZE};
 use crate::mail::listing::Body;
 use crate::rows::{Micros, bigint, octets, row};
 use crate::statements::Cql;

@@ -9,8 +9,9 @@
 //! tells damage from a missing key.
 
 use bytes::{Buf as _, Bytes};
+use cassmail_store::StoreResult;
+use cassmail_store::compression::{Codec, compress, decompress};
 use cassmail_store::encryption::{BodyDecryptor, BodyEncryptor, KeyId, Piece, PieceError};
-use cassmail_store::{StoreResult, zstd};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// At most this many bytes of a body are in one frame.
@@ -22,19 +23,8 @@ pub(crate) const MAX_CHUNK_SIZE: usize = 128 * 1024;
 /// The number of this format, as it stands in the listing row.
 pub(crate) const FORMAT: i8 = 1;
 
-const PLAIN: u8 = 0;
-const LZ4: u8 = 1;
-const ZSTD: u8 = 2;
 /// Bytes before the data of a frame.
 const PREAMBLE_SIZE: usize = 17;
-
-/// How a new frame is compressed.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Codec {
-    /// For as long as programs before schema 18 may read the frame.
-    Lz4,
-    Zstd,
-}
 
 /// Compresses and encrypts the next part of a body, and returns its frame.
 pub(crate) fn encode(
@@ -42,7 +32,7 @@ pub(crate) fn encode(
     codec: Codec,
     encryptor: &mut BodyEncryptor,
 ) -> StoreResult<Vec<u8>> {
-    let piece = encryptor.encrypt(compress(plain, codec))?;
+    let piece = encryptor.encrypt(compress(plain.clone(), codec, 0))?;
     let sum = if piece.is_encrypted() {
         sum_of_encrypted(&piece)
     } else {
@@ -71,7 +61,7 @@ pub(crate) fn take(
 
     let (piece, sum) = take_piece(chunk).ok_or(PieceError::Damaged)?;
     let is_encrypted = piece.is_encrypted();
-    let plain = decompress(decryptor.decrypt(piece)?).ok_or(PieceError::Damaged)?;
+    let plain = decompress(decryptor.decrypt(piece)?, MAX_FRAME_SIZE).ok_or(PieceError::Damaged)?;
     if !is_encrypted && xxh3_64(&plain) != sum {
         return Err(PieceError::Damaged);
     }
@@ -116,40 +106,6 @@ fn take_piece(chunk: &mut Bytes) -> Option<(Piece, u64)> {
 fn sum_of_encrypted(piece: &Piece) -> u64 {
     let seed = u64::from(piece.codec) << 32 | u64::from(piece.length);
     xxh3_64_with_seed(&piece.data, seed)
-}
-
-fn compress(plain: &Bytes, codec: Codec) -> Piece {
-    let (codec, packed) = match codec {
-        Codec::Lz4 => (LZ4, Some(lz4_flex::block::compress(plain))),
-        Codec::Zstd => (ZSTD, zstd::compress(plain)),
-    };
-    let (codec, data) = match packed {
-        Some(packed) if packed.len() < plain.len() => (codec, packed.into()),
-        _ => (PLAIN, plain.clone()),
-    };
-    let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    Piece {
-        codec,
-        length,
-        data,
-    }
-}
-
-fn decompress(piece: Piece) -> Option<Bytes> {
-    let length = usize::try_from(piece.length).ok()?;
-    if length > MAX_FRAME_SIZE {
-        return None;
-    }
-
-    let plain = match piece.codec {
-        PLAIN => piece.data,
-        LZ4 => lz4_flex::block::decompress(&piece.data, length)
-            .ok()?
-            .into(),
-        ZSTD => zstd::decompress(&piece.data, length)?.into(),
-        _ => return None,
-    };
-    (plain.len() == length).then_some(plain)
 }
 
 #[cfg(test)]
@@ -197,7 +153,11 @@ mod tests {
             let (decoded, error) = decode(frames.concat());
             assert_eq!(decoded, [TEXT, TEXT, "x"]);
             assert_eq!(error, None);
-            assert_eq!(frames.map(|frame| frame[0] & 0x7f), [LZ4, ZSTD, PLAIN]);
+            assert_eq!(
+                frames.map(|frame| frame[0] & 0x7f),
+                [1, 2, 0],
+                "LZ4, zstd, plain"
+            );
         }
     }
 

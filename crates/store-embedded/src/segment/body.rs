@@ -1,40 +1,20 @@
 //! Encodes a body in pieces, each compressed and encrypted by itself, so that memory stays bounded.
 
 use bytes::Bytes;
+use cassmail_store::compression::{self, Codec};
 use cassmail_store::encryption::{BodyDecryptor, Piece, PieceError};
-use cassmail_store::zstd;
 
 use super::CHUNK_SIZE;
-use crate::Codec;
 use crate::decode::Decoder;
-
-const PLAIN: u8 = 0;
-const LZ4: u8 = 1;
-const ZSTD: u8 = 2;
 
 /// Bytes before a piece: its codec and its length.
 const PIECE_HEADER_SIZE: usize = 5;
 
 /// Compresses a piece. If that does not help, the piece stays as it is, without a copy.
 pub(crate) fn compress_piece(plain: Bytes, codec: Codec) -> Piece {
-    let length = u32::try_from(plain.len()).unwrap_or(u32::MAX);
-    let (codec, packed) = match codec {
-        Codec::Plain => (PLAIN, None),
-        Codec::Lz4 => (LZ4, Some(lz4_flex::block::compress(&plain))),
-        Codec::Zstd => (ZSTD, zstd::compress(&plain)),
-    };
-
     // To save less than a sixteenth is not worth the time to decompress.
-    let worth = plain.len().saturating_sub(plain.len() / 16);
-    let (codec, data) = match packed {
-        Some(packed) if packed.len() < worth => (codec, packed.into_boxed_slice().into()),
-        _ => (PLAIN, plain),
-    };
-    Piece {
-        codec,
-        length,
-        data,
-    }
+    let min_saving = plain.len() / 16;
+    compression::compress(plain, codec, min_saving)
 }
 
 /// Encodes a piece at the end of a record: appends to `out`, and returns the bytes that follow it.
@@ -66,20 +46,7 @@ pub(crate) fn decode_piece(
 
 /// Decompresses a piece that is in clear; none if it is invalid.
 pub(crate) fn decompress_piece(piece: Piece) -> Option<Bytes> {
-    let length = usize::try_from(piece.length).ok()?;
-    if length > CHUNK_SIZE {
-        return None;
-    }
-
-    let plain = match piece.codec {
-        PLAIN => piece.data,
-        LZ4 => lz4_flex::block::decompress(&piece.data, length)
-            .ok()?
-            .into(),
-        ZSTD => zstd::decompress(&piece.data, length)?.into(),
-        _ => return None,
-    };
-    (plain.len() == length).then_some(plain)
+    compression::decompress(piece, CHUNK_SIZE)
 }
 
 #[cfg(test)]

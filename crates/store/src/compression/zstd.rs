@@ -17,14 +17,14 @@ thread_local! {
 }
 
 /// Compresses a piece. The result may be larger than the piece; `None` if zstd has no memory.
-pub fn compress(plain: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn compress(plain: &[u8]) -> Option<Vec<u8>> {
     let mut packed = Vec::with_capacity(compress_bound(plain.len()));
     let result = COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(&mut packed, plain, LEVEL));
     result.is_ok().then_some(packed)
 }
 
 /// Decompresses a piece of `length` bytes; `None` if it is damaged or has another length.
-pub fn decompress(packed: &[u8], length: usize) -> Option<Vec<u8>> {
+pub(super) fn decompress(packed: &[u8], length: usize) -> Option<Vec<u8>> {
     let mut plain = Vec::with_capacity(length);
     let result = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(&mut plain, packed));
     (result == Ok(length)).then_some(plain)
