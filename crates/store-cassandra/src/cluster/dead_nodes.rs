@@ -188,9 +188,7 @@ impl OtherNodes {
         self.all().filter(is_left).cloned().collect()
     }
 
-    /// The nodes that have ended, and whose queues `own` has to take over. As successor, a node
-    /// that sends is preferred to one on hold, and then one in the dead node's data center to the
-    /// others.
+    /// The nodes that have ended, and whose queues `own` has to take over.
     pub(crate) fn queues_to_take_over(
         &self,
         own: &Heartbeat,
@@ -199,15 +197,30 @@ impl OtherNodes {
         if !self.may_take_over(own) {
             return Vec::new();
         }
-        let peers = self.living().filter(|last| last.role == own.role);
-        let successors: Vec<_> = peers.chain([own]).collect();
+
         let is_left = |dead: &&Heartbeat| {
-            let rank = |one: &&&Heartbeat| (one.center == dead.center, weight(dead, one));
-            let successor = || successors.iter().max_by_key(rank);
             self.has_ended(own, dead.node, far_silence)
-                && successor().is_some_and(|successor| successor.node == own.node)
+                && self.successor(own, dead) == Some(own.node)
         };
         self.all().filter(is_left).cloned().collect()
+    }
+
+    /// Whether a node that has ended has an open queue, and a successor other than `own`.
+    pub(crate) fn is_left_to_other_node(&self, own: &Heartbeat, node: Uuid) -> bool {
+        self.get(node)
+            .filter(|dead| dead.queue_role() != QueueRole::Off)
+            .and_then(|dead| self.successor(own, dead))
+            .is_some_and(|successor| successor != own.node)
+    }
+
+    /// The node that takes over the queue of `dead`. A node that sends is preferred to one on hold,
+    /// and then one in the dead node's data center to the others.
+    fn successor(&self, own: &Heartbeat, dead: &Heartbeat) -> Option<Uuid> {
+        self.living()
+            .chain([own])
+            .filter(|last| last.queue_role() != QueueRole::Off)
+            .max_by_key(|last| (last.role, last.center == dead.center, weight(dead, last)))
+            .map(|last| last.node)
     }
 
     /// Whether `own` may take over mail for other servers: it sends, or it holds and no node sends.

@@ -122,7 +122,11 @@ impl Core {
             Some(log) if log.owner == own => {
                 return self.list_own_message(log, pending, term).await;
             }
-            Some(log) if self.has_to_claim(&log, &pending) => return self.claim(&log).await,
+            Some(log) if self.has_to_claim(&log, &pending) => {
+                if !self.yield_to_successor(&log, &pending) {
+                    return self.claim(&log).await;
+                }
+            }
             _ => self.queue.release(id),
         }
         Ok(())
@@ -176,6 +180,29 @@ impl Core {
     fn has_to_claim(&self, log: &MessageLog, pending: &PendingMessage) -> bool {
         let is_responsible = pending.left_by.is_some() || pending.hold.is_some();
         self.has_ended(log.owner) && (is_responsible || self.may_take_over())
+    }
+
+    /// Leaves the claim to the successor of the owner for now, and returns whether it does.
+    ///
+    /// A node that dies during a takeover leaves messages in two queues, whose successors would
+    /// claim them at once. The message stays pending here, since the other successor may have
+    /// passed it already. This node waits no longer than a contest would take.
+    fn yield_to_successor(&self, log: &MessageLog, pending: &PendingMessage) -> bool {
+        let is_in_two_queues = pending.left_by.is_some_and(|node| node != log.owner);
+        let has_other_successor = || {
+            self.membership
+                .among_others(|own, others| others.is_left_to_other_node(own, log.owner))
+        };
+        if !is_in_two_queues || !has_other_successor() {
+            return false;
+        }
+
+        let now = self.clock().now();
+        let yielded_at = pending.yielded_at.unwrap_or(now);
+        self.queue
+            .pending
+            .upsert(log.id, |message| message.yielded_at = Some(yielded_at));
+        now.since(yielded_at) < CONTEST_DELAY
     }
 
     async fn claim(&self, log: &MessageLog) -> StoreResult<()> {

@@ -26,6 +26,8 @@ pub(super) struct PendingMessage {
     /// The slot in which this node has a due row for the message.
     pub(super) hold: Option<Arc<SlotHold>>,
     pub(super) claim: Option<Claim>,
+    /// Since when this node waits for the successor of the owner to claim the message.
+    pub(super) yielded_at: Option<Moment>,
 }
 
 /// The row that makes this node the owner of a message.

@@ -85,6 +85,28 @@ async fn a_successor_that_dies_with_uncertain_claims_has_a_successor_for_them() 
 }
 
 #[tokio::test]
+async fn the_successors_of_two_queues_do_not_contest_the_messages_that_are_in_both() {
+    for seed in 0..8 {
+        let cluster = cluster(seed);
+        let owner = Node::start(&cluster, Send).await;
+        let claimant = Node::start(&cluster, Send).await;
+        let queued = owner.queue(20).await;
+
+        // The claimant dies with all of its due rows written, and some of its claims.
+        let fault = Fault::new(Failure::Lost).writes().table("outbound");
+        claimant.client.inject(fault.after(10));
+        owner.store.abandon().await;
+        cluster.pass(seconds(120)).await;
+        claimant.store.abandon().await;
+
+        let (first, second) =
+            tokio::join!(Node::start(&cluster, Send), Node::start(&cluster, Send));
+        cluster.pass(MAX_RECOVERY_TIME).await;
+        assert_eq!(waiting_on([&first, &second]).await, queued, "{seed}");
+    }
+}
+
+#[tokio::test]
 async fn a_queue_that_is_not_taken_over_yet_counts_as_missing() {
     let cluster = cluster(4);
     let stopped = Node::start(&cluster, Send).await;
