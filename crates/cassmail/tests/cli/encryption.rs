@@ -352,9 +352,12 @@ fn a_backup_is_restored_with_a_retired_key() {
     clinic.lose_first_key();
 
     let restore = format!("mailbox restore {BOB} --from ~/backup");
+    let dry_run = format!("{restore} --dry-run");
+    clinic.assert_says(&clinic.run(&dry_run).stderr, "needs the key ID1");
     clinic.assert_says(&clinic.run(&restore).stderr, "needs the key ID1");
 
     clinic.write_keys(&["2", "1"]);
+    clinic.run(&dry_run).done();
     clinic.assert_says(clinic.run(&restore).done(), "1 message restored");
     clinic.assert_says(clinic.run("store check").done(), "key ID2: 2 messages");
 }

@@ -293,7 +293,7 @@ pub enum AdministrationError {
     BadVacationText(usize),
     /// A restore has left out the messages whose keys are missing, and has copied the others.
     #[error(
-        "messages not restored: {left_out} of {wanted}, since {keys}; complete \
+        "{left_out} of {wanted} messages cannot be restored, since {keys}; complete \
          store.mail_key_file, run cassmail config reload, and restore again"
     )]
     RestoredInPart {

@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
 use cassmail_store::directory::AddressEntry;
-use cassmail_store::encryption::MissingKeys;
+use cassmail_store::encryption::{KeyId, MissingKeys};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
 use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreFuture};
@@ -89,6 +89,10 @@ impl Importer {
             None => backup.open(account, saved[place].id),
         };
         let outcomes = self.restore_from(address, &saved, &open, request).await?;
+        if request.is_dry_run {
+            try_keys(&outcomes, &open).await?;
+        }
+
         let message = |(entry, outcome)| BackupMessage {
             summary: MessageSummary::of(entry),
             outcome,
@@ -151,13 +155,7 @@ impl Importer {
         let (_, entries) = self.administration.contents(address).await?;
         self.record_imported(address, &entries).await?;
 
-        if !missing_keys.is_empty() {
-            return Err(AdministrationError::RestoredInPart {
-                left_out: missing_keys.len(),
-                wanted: missing.len(),
-                keys: MissingKeys(missing_keys.into_iter().collect()),
-            });
-        }
+        require_keys(missing_keys, missing.len())?;
         Ok(outcomes)
     }
 
@@ -215,6 +213,37 @@ impl Importer {
             copied => copied.map(|()| RestoreOutcome::Restored),
         }
     }
+}
+
+/// Fails as the real run would, if a message that a dry run has selected lacks its key.
+async fn try_keys<'a>(
+    outcomes: &[RestoreOutcome],
+    open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
+) -> AdminResult<()> {
+    let places: Vec<_> = (0..outcomes.len())
+        .filter(|&place| outcomes[place] == RestoreOutcome::Restored)
+        .collect();
+
+    let mut missing_keys = Vec::new();
+    for &place in &places {
+        let first_piece = async { open(place).await?.next().await };
+        if let Err(error) = first_piece.await {
+            missing_keys.extend(error.missing_key());
+        }
+    }
+    require_keys(missing_keys, places.len())
+}
+
+/// Fails unless all `wanted` messages have their keys. `missing_keys` has an ID for each other one.
+fn require_keys(missing_keys: Vec<KeyId>, wanted: usize) -> AdminResult<()> {
+    if missing_keys.is_empty() {
+        return Ok(());
+    }
+    Err(AdministrationError::RestoredInPart {
+        left_out: missing_keys.len(),
+        wanted,
+        keys: MissingKeys(missing_keys.into_iter().collect()),
+    })
 }
 
 /// The entries with these IDs; without any, all.

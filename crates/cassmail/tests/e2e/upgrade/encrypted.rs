@@ -57,6 +57,11 @@ pub(crate) fn rotate_and_lose_a_key(
         error.contains("1 of 2") && error.contains(&ids[0]),
         "{error}"
     );
+    assert_eq!(
+        log_in(server).sizes().unwrap().len(),
+        3,
+        "the other is restored"
+    );
 
     write_keys(server, &["1", "2"]);
     server.administer(&["config", "reload"], "");
