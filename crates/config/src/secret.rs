@@ -94,7 +94,7 @@ fn open(path: &Path) -> Result<File, SecretError> {
 
 fn failed_to_read(path: &Path) -> impl Fn(io::Error) -> SecretError {
     |source| match source.kind() {
-        // A key is too long for the name of a file.
+        // A key that was given in place of its path can be too long for a file name.
         io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename => {
             let folder = path.ancestors().find(|folder| folder.is_dir());
             SecretError::Missing(folder.unwrap_or(Path::new(".")).to_owned())

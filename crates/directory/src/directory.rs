@@ -50,10 +50,10 @@ pub enum LocalPartCase {
 /// What is read together with an address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Prefetch {
-    /// Each address costs the same.
+    /// Only the address is read, so the cost does not depend on whether it has an account.
     Nothing,
-    /// Its account. In a cluster that saves a request for most accounts, and costs one more for
-    /// other addresses.
+    /// The account is read, too. In a cluster that saves a request for most accounts, and costs one
+    /// more for other addresses.
     Account,
 }
 
@@ -142,7 +142,7 @@ pub struct Directory {
     first_postmaster: Arc<LookupCache<Option<Address>, ()>>,
     /// Locked during the search for `first_postmaster`, so that clients share one search.
     postmaster_search: Arc<Mutex<()>>,
-    /// The domain that has last shown that the store has any.
+    /// The domain that `has_domains` last found, and checks first at its next call.
     any_domain: Arc<parking_lot::Mutex<Option<Domain>>>,
     can_forward: bool,
 }

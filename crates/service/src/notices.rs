@@ -26,7 +26,7 @@ pub struct NoticeRoutes {
     pub usable: Vec<NoticeRoute>,
     /// The addresses that get nothing, each with the reason.
     pub unusable: Vec<(Address, &'static str)>,
-    /// The first address of this server among them.
+    /// The sender of notices: the first usable address that is hosted here.
     sender: Option<Address>,
 }
 

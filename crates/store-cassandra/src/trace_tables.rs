@@ -44,7 +44,7 @@ impl IndexTable {
         }
     }
 
-    /// The first values of both statements.
+    /// The key values with which the statements of [`Self::put`] and [`Self::read`] begin.
     pub(crate) fn key(self, hour: u64, part: i16) -> BoundRow {
         match self {
             Self::Ungrouped => row![bigint(hour), part],
@@ -88,7 +88,8 @@ impl Core {
         Ok(SearchedTables { grouped_since })
     }
 
-    /// Call it just before the upgrade is finished.
+    /// Records the hour from which searches skip the ungrouped table. Call it just before the
+    /// upgrade is finished.
     pub(crate) async fn end_ungrouped_trace(&self) -> StoreResult<()> {
         /// For wrong clocks, and for nodes that learn of the end later.
         const MARGIN_HOURS: u64 = 24;

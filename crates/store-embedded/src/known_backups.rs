@@ -28,9 +28,9 @@ const USUAL_PLACES: [&str; 4] = ["backup", "..", "../backup", "../backup/nightly
 /// A copy of the store.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KnownBackup {
-    /// Its folder.
+    /// The folder of the backup.
     pub folder: PathBuf,
-    /// Whether it is on the file system of the store.
+    /// Whether the backup is on the file system of the store.
     pub shares_disk: bool,
 }
 

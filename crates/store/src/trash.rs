@@ -205,7 +205,8 @@ pub async fn put_trash_days(store: &dyn ItemSets, days: u16) -> StoreResult<()> 
     ItemSet::Trash.write(store, change).await
 }
 
-/// Call it before a domain gets days of its own: nobody purges a trash that was never on.
+/// Records that a domain uses the trash. Call it before the domain gets days of its own: nobody
+/// purges a trash that was never on.
 pub async fn note_domain_trash(store: &dyn ItemSets) -> StoreResult<()> {
     ItemSet::Trash
         .write(store, Items::from([(DOMAINS.to_owned(), vec![1])]))

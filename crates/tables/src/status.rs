@@ -21,7 +21,8 @@ const DISABLED: Words = &[
 const LOCKED: Words = &[
     "blocked", "expired", "gesperrt", "islocked", "locked", "lockout",
 ];
-/// Values of a status for entries in service. Numbers are none: 0 is good on some servers.
+/// Values of a status for entries in service. Numbers are not listed, since 0 means active on some
+/// servers.
 const IN_SERVICE: Words = &["active", "aktiv", "enabled", "ok"];
 const STATUS: Words = &["accountstatus", "status"];
 

@@ -1,4 +1,4 @@
-//! Names and advice of an item as text, for those who have commands and no buttons.
+//! Names and advice of an item as text, for commands and notices.
 
 use crate::api::status::{AttentionItem, AttentionKind as Kind};
 
@@ -21,7 +21,7 @@ impl AttentionItem {
         }
     }
 
-    /// What to do about its kind, followed by its own remedy or cause.
+    /// The usual advice for the item's kind, followed by the item's own remedy or cause.
     pub fn advice(&self) -> impl Iterator<Item = &str> {
         usual_advice(self.kind)
             .into_iter()

@@ -13,8 +13,8 @@ use crate::server::Api;
 /// A disk needs attention this many percentage points before mail stops.
 const WARNING_MARGIN: u64 = 10;
 
-/// A disk needs attention now from this many percentage points before mail stops. A full Cassandra
-/// takes no notice either.
+/// Disk usage is urgent within this many percentage points of the limit at which mail stops. At the
+/// limit, Cassandra could not store a notice about it.
 const URGENT_MARGIN: u64 = 5;
 
 /// The recommended limit of disk usage, for Cassandra nodes that have no limit set.

@@ -82,7 +82,7 @@ fn is_refused_by_clients(certificate: &CertificateInfo, now: u64) -> bool {
 fn expires_unattended(certificate: &CertificateInfo) -> bool {
     let is_soon = |days| days < EXPIRY_WARNING_DAYS;
     match &certificate.order {
-        // Many lists last only for days. An overdue one is an alert.
+        // Many CRLs are valid for only a few days. An overdue CRL has its own alert.
         None if certificate.is_revocation_list() => false,
         None => certificate.days_left.is_none_or(is_soon),
         Some(order) => {

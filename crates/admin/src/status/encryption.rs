@@ -73,7 +73,7 @@ pub(crate) async fn info(api: &Api) -> ApiResult<EncryptionInfo> {
     })
 }
 
-/// The items about keys: those that are missing, and that none is current.
+/// The items that report missing keys, or that no key is current.
 pub(super) async fn items(api: &Api) -> ApiResult<Vec<AttentionItem>> {
     let keyring = Keyring::of(&*api.monitoring.store);
     let state = key_state(api).await?;

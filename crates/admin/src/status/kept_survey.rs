@@ -69,7 +69,7 @@ impl KeptSurvey {
         full.chain(awaiting).chain(without_keys).chain(domains)
     }
 
-    /// The last survey, if the cluster is large and that is recent.
+    /// The last survey, if the cluster is large and the survey is recent.
     pub(super) async fn read(api: &Api) -> ApiResult<Option<Self>> {
         if !api.is_in_cluster() {
             return Ok(None);
@@ -88,7 +88,7 @@ impl KeptSurvey {
         )
     }
 
-    /// Keeps the survey of a large cluster, or removes that of one that has become small.
+    /// Keeps the survey of a large cluster, or removes it if the cluster has become small.
     pub(super) async fn write(self, api: &Api) -> ApiResult<()> {
         let row = if api.is_in_cluster() && is_large(self.counts.accounts) {
             serde_json::json!(self).to_string().into_bytes()

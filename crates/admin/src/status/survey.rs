@@ -77,7 +77,7 @@ pub(crate) enum SurveyAge {
     /// It was made for this call.
     Current,
     Earlier,
-    /// An earlier one of which not all findings were kept.
+    /// An earlier survey of which not all findings were kept.
     Partial,
     /// None has ended since the start, or since the server has become large.
     Missing,
@@ -126,7 +126,8 @@ pub(super) async fn refresh_if_cheap(api: &Api) -> SurveyAge {
     }
 }
 
-/// Takes the kept survey, unless this process has a survey. Returns whether one is kept.
+/// Loads the survey from the store, unless this process has its own. Returns whether the store has
+/// a survey.
 async fn adopt_kept(api: &Api, max_cost: Option<usize>) -> bool {
     let kept = read_kept(api, max_cost).await.unwrap_or_else(|problem| {
         super::log_failure("read the last survey", Err(problem));
@@ -388,7 +389,7 @@ impl<'a> Walk<'a> {
             }
         }
 
-        // Has the kept figures renewed in the background, so that `domain show` need not count.
+        // Starts a background refresh of the stored figures, so that `domain show` need not count.
         if self.api.server.is_some() && is_large(self.survey.counts.accounts - accounts_before) {
             administration
                 .domain_figures(std::slice::from_ref(domain))

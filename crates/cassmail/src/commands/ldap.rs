@@ -128,7 +128,7 @@ async fn import(client: &Client, domain: &str, options: Json<LdapImport>) -> Out
         ));
     }
     if report.unbound > 0 {
-        // The option would also let in the successors among the failures.
+        // A failed address may have a new holder, whom `--new-directory` would let in.
         let advice = only_if(
             report.failed.is_empty(),
             "; if none has changed hands, bind them with --new-directory",

@@ -53,8 +53,9 @@ impl Directory {
         Ok(entry.is_some_and(|entry| entry.is_vacated() && entry.generation() > removed_before))
     }
 
-    /// Whether a deputy is named by an alias of one account, and that was removed. A deputy is a
-    /// person under each name, so such copies end like those without an ID.
+    /// Whether a deputy is named by an alias of one account, and that account was removed. The
+    /// alias stood for the same person, so the copies end like those of a target without an account
+    /// ID.
     pub(super) async fn has_left_alias(&self, deputy: &Deputy) -> StoreResult<bool> {
         Ok(matches!(deputy.binding, Binding::Address | Binding::Open)
             && !self.awaits_alias(deputy).await?
@@ -85,7 +86,8 @@ impl Directory {
         ))
     }
 
-    /// Whether an address is that of a removed account, or an alias of nothing else.
+    /// Whether an address is that of a removed account, or an alias that leads only to a removed
+    /// account.
     pub async fn means_removed_account(&self, address: &Address) -> StoreResult<bool> {
         let mut address = address.clone();
         for _depth in 0..=MAX_ALIAS_DEPTH {

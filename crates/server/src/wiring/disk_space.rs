@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-/// The bytes of a file system, as `df` counts them: those that only root may use are in neither.
+/// The bytes of a file system, as `df` counts them: blocks that are reserved for root are neither
+/// used nor free.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct DiskSpace {
     used: u64,

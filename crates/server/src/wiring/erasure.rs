@@ -10,7 +10,7 @@ use cassmail_telemetry::{Metrics, chain, event};
 
 use crate::print::count;
 
-/// The name under which `status` reports that the week is not kept.
+/// The name under which `status` reports a failed erasure.
 const PART: &str = "Erasing removed mail from the disk within seven days";
 
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);

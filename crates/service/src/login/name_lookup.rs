@@ -72,7 +72,8 @@ impl Logins {
     }
 
     /// The account at an address. The credentials are read each time, so that a changed password
-    /// counts at once. With [`Prefetch::Nothing`], as much is read for a name without an account.
+    /// counts at once. With [`Prefetch::Nothing`], an unknown name costs as many reads as an
+    /// account.
     async fn find(
         &self,
         address: Option<&Address>,
@@ -91,7 +92,7 @@ impl Logins {
             return Ok(found);
         }
 
-        // Another node may have removed it and created another one.
+        // Another node may have removed the cached account and created another one.
         match self.directory.account_uncached(address).await? {
             Some(id) => self.look_up(id).await,
             None => Ok(None),

@@ -75,7 +75,8 @@ pub(crate) enum AttemptOutcome<'a> {
     Correct,
     /// They are wrong; with the password, if the mechanism reveals it.
     Wrong(Option<&'a Secret>),
-    /// The account has nothing to compare them with. That is no guess, but is delayed like one.
+    /// The account has nothing to compare the credentials with. The attempt is no guess, but is
+    /// delayed like one.
     Unverifiable,
     /// Unknown, because the server failed to check them.
     Unknown,

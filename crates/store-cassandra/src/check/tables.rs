@@ -121,8 +121,8 @@ pub(super) fn names() -> Vec<String> {
 
 /// The tables that keep tombstones for ten days, since what was removed must not come back.
 pub(super) fn needing_repair() -> Vec<String> {
-    // What comes back in these does no harm. They have the long grace period only so that
-    // cassandra.yaml needs no exception for them.
+    // The index tables, in which a deleted row that comes back does no harm. They have the long
+    // grace period only so that cassandra.yaml needs no exception for them.
     const INDEXES: [&str; 2] = ["address_by_target", "trace_group"];
 
     let mut tables = expected();

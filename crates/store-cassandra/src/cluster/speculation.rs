@@ -52,7 +52,7 @@ impl Speculation {
         let _ = self.delay_micros.fetch_update(order, order, step);
     }
 
-    /// Takes the number of replicas in the local data center, if it is known.
+    /// Sets the number of replicas in the local data center, if it is known.
     pub(crate) fn set_replicas(&self, replicas: Option<usize>) {
         self.has_one_replica
             .store(replicas == Some(1), Ordering::Relaxed);

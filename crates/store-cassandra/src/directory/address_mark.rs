@@ -28,11 +28,11 @@ const REVOKED: i64 = i64::MAX;
 /// What the directory of the first account of an address says about the address row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AddressMark {
-    /// Nothing yet.
+    /// The mark is missing, or a restore has made it void.
     Unknown,
     /// The row names this account.
     Confirmed,
-    /// The row may say anything, for ever.
+    /// The address row has to be read. This state is permanent.
     Revoked,
 }
 
@@ -68,7 +68,7 @@ impl Core {
         put_mark(account, self.keyspace_created_at())
     }
 
-    /// Call it before an address row changes from `old` to `new`.
+    /// Revokes the mark if necessary. Call it before an address row changes from `old` to `new`.
     pub(super) async fn revoke_address_mark(
         &self,
         verb: Verb,

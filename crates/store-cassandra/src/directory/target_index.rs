@@ -125,8 +125,8 @@ impl Core {
         Ok(Some(referrers.collect()))
     }
 
-    /// Call it before the record with these cells becomes `new`. Without new targets, it makes no
-    /// request.
+    /// Adds the new targets of a record to the index. Call it before the record changes from `old`
+    /// to `new`. Without new targets, it makes no request.
     pub(super) async fn index_new_targets(
         &self,
         verb: Verb,

@@ -26,13 +26,14 @@ use crate::error::Verb;
 /// Time between two reads of the current key: short enough that mail does not wait for one.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Heartbeats confirm no older knowledge: those of a node that has ended expire after a day.
+/// Maximum age of a cached state that heartbeats can confirm: the heartbeats of a node that has
+/// ended expire after a day.
 const MAX_CONFIRMED_AGE: Duration = Duration::from_hours(12);
 
 /// Why a node believes that its cached key is the current one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Evidence {
-    /// The node has read it.
+    /// The node has read the ID of the current key from the store.
     Read,
     /// Encryption was off, and no heartbeat names a key.
     NoNodeHasKeys,

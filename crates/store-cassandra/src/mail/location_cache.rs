@@ -28,7 +28,7 @@ struct CacheState {
 #[derive(Default)]
 struct Listings {
     mailboxes: HashMap<AccountId, Listing>,
-    /// By their turns, the oldest first.
+    /// The accounts in the order of eviction, the oldest listing first.
     order: BTreeMap<u64, AccountId>,
     next_turn: u64,
     count: usize,
@@ -92,8 +92,8 @@ impl LocationCache {
             .remember(account, locations);
     }
 
-    /// Forgets removed messages, which have to be sorted. Returns the buckets that have others;
-    /// none if the mailbox is not remembered.
+    /// Forgets removed messages, which have to be sorted. Returns the buckets that still have
+    /// messages; none if the mailbox is not remembered.
     pub(crate) fn drop_all(
         &self,
         account: AccountId,

@@ -30,14 +30,14 @@ pub(crate) struct ReplicaGuard {
     connection: Arc<dyn Connection>,
     options: Options,
     state: Mutex<GuardState>,
-    /// Locked during a refresh, so that reads share one. Has the result of the last one.
+    /// Locked during a refresh, so that concurrent reads share it. Holds the last refresh's result.
     last_refresh: tokio::sync::Mutex<Result<(), ExecutionError>>,
 }
 
 #[derive(Default)]
 struct GuardState {
     view: ReplicaView,
-    /// Whether the quorums of this data center are believed. Each read asks that.
+    /// Whether each quorum of this data center has all writes. Cached, since each read needs it.
     trusts_quorum: bool,
     /// Whether a node may have been replaced since an unconfirmed change, although the record has
     /// no outage: this process has started after the change, or a node is away. A replacement is
@@ -78,7 +78,7 @@ impl ReplicaGuard {
         &self,
         wanted: ConsistencyProfile,
     ) -> Result<ConsistencyProfile, ExecutionError> {
-        // Nobody believes a single replica that lacks a row.
+        // Callers never conclude from a single replica that a row does not exist.
         if matches!(
             wanted,
             ConsistencyProfile::Nearest | ConsistencyProfile::WalkNearest
@@ -97,7 +97,7 @@ impl ReplicaGuard {
         }
     }
 
-    /// Whether reads need all replicas, as of the last one.
+    /// Whether reads need all replicas, as of the last read.
     pub(crate) fn needs_all(&self) -> bool {
         !self.state.lock().trusts_quorum
     }

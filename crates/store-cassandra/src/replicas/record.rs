@@ -110,7 +110,8 @@ impl ReplicaRecord {
             .retain(|center| !self.factors.contains_key(center));
     }
 
-    /// Takes a later record. Unless that is a confirmation, its writer may have seen fewer changes.
+    /// Replaces this record with a later one. Unless that is a confirmation, its writer may have
+    /// seen fewer changes.
     fn update(&mut self, mut later: Self) {
         for (center, factors) in &mut later.factors {
             if let Some(known) = self.factors.remove(center)
@@ -170,7 +171,8 @@ impl ReplicaView {
         }
     }
 
-    /// The factors of a data center from the confirmed one to the actual one; none without either.
+    /// The factors of a data center from the confirmed one to the actual one; `None` if either is
+    /// missing.
     fn history(&self, center: &str) -> Option<Vec<usize>> {
         let mut factors = self.record.factors.get(center)?.clone();
         factors.push(*self.actual.get(center)?);

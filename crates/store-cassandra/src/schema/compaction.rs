@@ -15,7 +15,7 @@ use crate::statements::node_queries;
 const UNIFIED_CLASS: &str = "'class': 'UnifiedCompactionStrategy'";
 const LEVELED_OPTIONS: &str = "'class': 'LeveledCompactionStrategy', 'sstable_size_in_mb': 160";
 
-/// What the tables get for which the schema files name unified compaction.
+/// The compaction strategy of the tables for which the schema files name unified compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Compaction {
     Unified,

@@ -17,7 +17,8 @@ use crate::heal::breaker::Fallback;
 use crate::rows::{Micros, octets, row};
 use crate::statements::Cql;
 
-/// A row of this age no longer waits for the write of its record, whatever the clocks say.
+/// Minimum age of an index row that may be deleted as stale. By then the write of its record cannot
+/// be pending, even with clock skew.
 const MIN_STALE_AGE: Duration = Duration::from_hours(9 * 24);
 
 type TargetCells = (i64, String, String, String, Option<bool>, Option<i64>);

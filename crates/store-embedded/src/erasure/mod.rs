@@ -31,7 +31,7 @@ const ERASE: Verb = "erase removed mail";
 pub struct ErasureReport {
     /// Number of segments that are gone.
     pub segments: u64,
-    /// Bytes of removed mail that they had.
+    /// Bytes of removed mail that the erased segments had.
     pub erased_bytes: u64,
     /// Bytes of kept mail that were written again.
     pub copied_bytes: u64,

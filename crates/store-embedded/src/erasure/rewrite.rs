@@ -30,16 +30,16 @@ use crate::segment::{
 use crate::shared::Shared;
 use crate::writer::{MovedRecord, SegmentPin, SideSegment};
 
-/// Rows that one group points to their copies. Deliveries wait for that group.
+/// Maximum number of rows that one group points to their copies. Deliveries wait for that group.
 const MAX_MOVES_PER_GROUP: usize = 100;
 
 /// How far the erasure of a segment is.
 pub(crate) enum Progress {
-    /// It has to be copied.
+    /// The live records of the segment have to be copied.
     Begun(Rewrite),
-    /// A message is being received into it, or it is dead and not removed yet.
+    /// A message is being received into the segment, or the segment is dead and not removed yet.
     Waiting,
-    /// Its file is removed.
+    /// The file of the segment is removed.
     Gone,
 }
 

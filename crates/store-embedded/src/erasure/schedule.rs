@@ -21,7 +21,8 @@ const MAX_SPACING: Duration = Duration::from_hours(1);
 /// Times are rounded down to this, so that an idle store rarely writes its schedule.
 const PRECISION_SECONDS: u64 = 3600;
 
-/// Since when segments have had dead bytes. Removals do not write it, so they cost no more.
+/// Since when segments have had dead bytes. Only surveys update the schedule, so it adds no cost to
+/// removals.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Schedule {
     /// At this time, only the listed segments had dead bytes.

@@ -42,7 +42,8 @@ impl Copier<'_> {
                 return Ok(());
             }
 
-            // The days come first: after the note, a repetition would take 0 for the target's own.
+            // Write the days first. After `note_domain_trash` alone, a repeated copy would read 0
+            // days, and keep that as the target's own setting.
             if copies_days {
                 put_trash_days(&**self.target, days).await?;
             }

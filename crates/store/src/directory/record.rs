@@ -272,7 +272,7 @@ impl AddressEntry {
         }
     }
 
-    /// Whether it is free, and has had an account.
+    /// Whether the address is free, and has had an account.
     pub fn is_vacated(&self) -> bool {
         matches!(self, Self::Removed { generation: 1.. })
     }

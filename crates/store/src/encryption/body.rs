@@ -168,7 +168,8 @@ fn value_data(message: MessageId, length: usize) -> AssociatedData {
     }
 }
 
-/// Splits after an encrypted value of `size` plain bytes; `None` if the bytes begin with none.
+/// Splits after an encrypted value of `size` plain bytes; `None` if `stored` does not begin with
+/// such a value.
 pub(crate) fn split_encrypted_value(stored: &[u8], size: usize) -> Option<(&[u8], &[u8])> {
     stored
         .split_at_checked(1 + OVERHEAD + size)

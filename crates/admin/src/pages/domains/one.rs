@@ -226,7 +226,7 @@ async fn caps_words(user: &PageUser, domain: &DomainInfo) -> Result<Markup, crat
     if let Some(total) = caps.octets {
         parts.push(format!("{} for the quotas of all accounts", size(total)));
 
-        // What is left is known only by reading each account.
+        // The unused part of the cap is known only by reading each account.
         let last = Query(FiguresQuery::default());
         let Maybe(figures) = user
             .get(&overviews::OF_DOMAIN, [&domain.name], &last)

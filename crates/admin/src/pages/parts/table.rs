@@ -55,7 +55,7 @@ impl Column {
         self
     }
 
-    /// Texts that long ones in another column must not squeeze.
+    /// Keeps long texts in other columns from squeezing this column.
     pub(in crate::pages) fn roomy(self) -> Self {
         Self {
             class: "roomy",

@@ -1,4 +1,4 @@
-//! The items of the status that follow from notices. They cause none themselves.
+//! The items of the status that follow from notices. These items never cause a notice.
 
 use cassmail_outbound::ResultKind;
 
@@ -47,7 +47,8 @@ fn unproven_sending_item(
     })
 }
 
-/// The item about addresses that get no notices. Nothing else would tell: they cause no bounce.
+/// The item about addresses that get no notices. Nothing else reports them, since a notice causes
+/// no bounce.
 async fn undeliverable_item(api: &Api) -> ApiResult<Option<AttentionItem>> {
     let routes = api.notices.routes().await?;
     let unusable = routes

@@ -72,8 +72,8 @@ impl Ledger {
         self.gone.len() > before
     }
 
-    /// Whether it is too early for another attempt. Each one with an unknown outcome doubles the
-    /// pause, or they would use up the notices of the day.
+    /// Whether it is too early for another attempt. Each attempt with an unknown outcome doubles
+    /// the pause; otherwise such attempts would use up the daily limit.
     pub(super) fn is_paused(&self, now: u64) -> bool {
         let unconfirmed = self
             .sent_within_day(now)

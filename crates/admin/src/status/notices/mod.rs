@@ -51,7 +51,7 @@ pub(super) struct Notifier {
 }
 
 impl Notifier {
-    /// Takes all steps once.
+    /// Looks for problems, and sends a notice if one is due and it is this node's turn.
     pub(super) async fn check(&mut self, api: &Api) -> ApiResult<()> {
         let is_complete = self.search.run_if_due(api).await;
         let mut nodes = match running_nodes(api).await {

@@ -27,7 +27,8 @@ const SURVEY_INTERVAL: Duration = Duration::from_hours(1);
 /// A search is followed by a rest of this many times its duration, which bounds its load.
 const REST_FACTOR: u32 = 100;
 
-/// Maximum rest. It is well below the time that a problem has to last.
+/// Maximum pause between two searches. It is well below the time that a problem has to last before
+/// it causes a notice.
 const MAX_REST: Duration = Duration::from_mins(2);
 
 /// An item as text, so that a node can pass on the kinds of later versions.
@@ -139,8 +140,8 @@ fn is_seen_by(node: &NodeReport, kind: Kind) -> bool {
     }
 }
 
-/// Removes the item about delayed mail if that mail is only notices, or each would cause the next.
-/// Returns the number of those on this node.
+/// Removes the item about delayed mail if that mail is only notices: otherwise each delayed notice
+/// would cause another. Returns the number of delayed notices on this node.
 async fn omit_delayed_notices(api: &Api, items: &mut Vec<AttentionItem>) -> ApiResult<u64> {
     let place = items.iter().position(|item| item.kind == Kind::DelayedMail);
     let Some((place, queue)) = place.zip(api.queue.as_ref()) else {
@@ -159,7 +160,7 @@ async fn omit_delayed_notices(api: &Api, items: &mut Vec<AttentionItem>) -> ApiR
     Ok(here)
 }
 
-/// The problems of all nodes, the urgent ones first. One that several nodes have is there once.
+/// The problems of all nodes, the urgent ones first. A problem of several nodes is listed once.
 pub(super) fn of_nodes(nodes: &[NodeReport], is_cluster: bool) -> Vec<Problem> {
     let mut merged: Vec<Problem> = Vec::new();
     for node in nodes {

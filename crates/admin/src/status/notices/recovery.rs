@@ -18,7 +18,7 @@ pub(super) enum Evidence {
     /// The report of a silent node expires after a day.
     ReturnedNode,
     Survey,
-    /// The problem is looked for each time.
+    /// No evidence is needed, since each search would find the problem again.
     #[default]
     #[serde(other)]
     Nothing,

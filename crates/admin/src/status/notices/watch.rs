@@ -30,7 +30,7 @@ pub(super) struct LastingProblem<'a> {
 }
 
 impl Watch {
-    /// Takes the present problems.
+    /// Records which problems are open now.
     pub(super) fn observe(&mut self, problems: &[Problem], now: Moment) {
         self.observed_at = now;
         self.complete_since.get_or_insert(now);

@@ -18,7 +18,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 type Figures = ApiAnswer<Option<DomainFiguresInfo>>;
 
-/// The last count, if the domain is large and that is recent. Errors are left to [`count`].
+/// The last count, if the domain is large and the count is recent. Errors are left to [`count`].
 pub(super) async fn kept(client: &Client, name: &str) -> Option<Figures> {
     let last = Query(FiguresQuery::default());
     let answer = call(client, &OF_DOMAIN, [name], &last).await.ok()?;
@@ -40,7 +40,7 @@ pub(super) async fn count(client: &Client, name: &str) -> Outcome<Figures> {
     }
 }
 
-/// Prints nothing with a server before 0.5.0, which does not tell.
+/// Prints the progress of a count at intervals. Servers before 0.5.0 report no progress.
 async fn print_progress(client: &Client, name: &str) -> Infallible {
     loop {
         tokio::time::sleep(PROGRESS_INTERVAL).await;

@@ -28,7 +28,7 @@ impl Setup<'_> {
 
         self.user.restrict(&file)?;
         print::remark(format!("store.mail_key_file: {}", file.display()));
-        // A string of JSON is one of TOML, too.
+        // A JSON string is also a valid TOML string.
         Ok(format!("mail_key_file = {}\n", serde_json::json!(file)))
     }
 

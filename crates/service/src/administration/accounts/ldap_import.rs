@@ -149,7 +149,8 @@ impl<'a> Inventory<'a> {
         self.holders.get(address).map_or(&[], Vec::as_slice)
     }
 
-    /// A move needs the word of the administrator, and replaces more than one entry among others.
+    /// Decides whose entries have replaced those of the accounts. A move to a new directory is
+    /// assumed only if the administrator says so, and several or all entries were replaced.
     fn judge_new_entries(&self) -> NewEntries {
         let (found, replaced): (Vec<_>, Vec<_>) = self
             .accounts_by_entry
@@ -485,7 +486,7 @@ impl Administration {
     }
 }
 
-/// Why an address deliberately gets no account, if it does not.
+/// Why an address deliberately gets no account; `None` if it should get one.
 fn skipped(
     address: &Address,
     entry: Option<&AddressEntry>,

@@ -13,7 +13,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use super::{Reference, ReferenceKind};
 use crate::administration::{AdminResult, Administration, MAX_CONCURRENT_READS};
 
-/// A search that can answer several questions.
+/// A search for references. Without an index, all its queries share one scan of the addresses.
 pub(crate) struct ReferenceSearch<'a> {
     administration: &'a Administration,
     domains: Vec<DomainEntry>,

@@ -71,7 +71,8 @@ impl Administration {
         found
     }
 
-    /// Call it before an address gets an account or an alias.
+    /// Deletes the forwards and copies to the former account of an address. Call it before the
+    /// address gets an account or an alias.
     pub(crate) async fn prepare_for_successor(&self, address: &Address) -> AdminResult<()> {
         match self.directory.entry(address).await? {
             Some((_, entry)) if entry.is_vacated() => {
@@ -81,7 +82,8 @@ impl Administration {
         }
     }
 
-    /// Call it before an address gets an account: that is not the deputy whom an alias named.
+    /// Ends the copies to a removed alias. Call it before the address gets an account, whose owner
+    /// is not the deputy whom the alias named.
     pub(crate) async fn end_copies_for_removed_alias(&self, address: &Address) -> AdminResult<()> {
         let entry = self.directory.entry(address).await?;
         if entry.is_none_or(|(_, entry)| entry.is_in_use()) {
@@ -109,7 +111,8 @@ impl Administration {
     }
 
     /// Deletes the forwards and copies that were given to former accounts of free addresses.
-    /// Those without its ID would otherwise reach the successor, and on older nodes all would.
+    /// Otherwise targets without an account ID would reach the successor; on older nodes, all
+    /// targets would.
     async fn delete_ended_targets_at(&self, addresses: &[Address]) -> AdminResult<()> {
         let addresses = addresses
             .iter()
@@ -130,7 +133,8 @@ impl Administration {
         }
     }
 
-    /// Call it before a domain is removed or renamed: its free addresses then mean something else.
+    /// Deletes the ended forwards and copies to addresses in a domain. Call it before the domain is
+    /// removed or renamed: its free addresses then mean something else.
     pub(crate) async fn delete_ended_targets_in(&self, domain: &Domain) -> AdminResult<()> {
         let references = ReferenceSearch::new(self)
             .await?

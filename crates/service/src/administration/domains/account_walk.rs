@@ -105,7 +105,8 @@ impl WalkPace {
     /// The pause for each account: at most 500 are read in a second.
     const PAUSE: Duration = Duration::from_millis(2);
 
-    /// The first accounts are read without pauses: they are no load, and may be all.
+    /// The first accounts are read without pauses: they cause little load, and a small walk ends
+    /// sooner.
     const UNPACED_ACCOUNTS: usize = 1000;
 
     /// Pauses after a step that has read this many accounts.

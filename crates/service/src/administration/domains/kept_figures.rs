@@ -10,10 +10,11 @@ use super::DomainFigures;
 use crate::administration::Administration;
 use crate::administration::search::MAX_ACCOUNT_READS;
 
-/// A command takes a kept count up to this age for a new one: a day, and the time of a count.
+/// Maximum age of a stored count that a command uses instead of counting: a day, plus an hour for
+/// the count itself.
 pub const MAX_KEPT_AGE: Duration = Duration::from_hours(25);
 
-/// Kept figures are counted again after this time for each account: ten times what that takes.
+/// What each account adds to the TTL of stored figures: ten times as long as counting it takes.
 const TTL_PER_ACCOUNT: Duration = Duration::from_millis(20);
 
 /// Whether these are too many accounts to count them for each command.

@@ -24,7 +24,7 @@ pub struct LdapUser {
 /// What an entry says about the logins of its user. Only Active Directory says anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LdapUserState {
-    /// Nothing in the entry forbids them.
+    /// Nothing in the entry forbids logins.
     Active,
     /// The user is disabled or has expired, as the text says.
     Inactive(&'static str),
@@ -53,7 +53,7 @@ impl<'a> LdapQuery<'a> {
         }
     }
 
-    /// Whether a user is the entry that is meant, if one is.
+    /// Whether a user is the entry that the query names; true if it names no entry.
     pub fn accepts(&self, user: &LdapUser) -> bool {
         self.entry.is_none_or(|id| user.id.as_deref() == Some(id))
     }

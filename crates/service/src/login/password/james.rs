@@ -105,7 +105,7 @@ impl JamesHash {
         })
     }
 
-    /// How often its function is iterated.
+    /// The number of iterations of the hash function.
     pub(super) fn rounds(&self) -> u32 {
         match self.function {
             HashFunction::Pbkdf2Sha1(cost) | HashFunction::Pbkdf2Sha512(cost) => cost.rounds,

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{Fullness, QuotaLimits, Quotas};
 use crate::smtp::{AutomaticMessage, Letter, SmtpService, system_author};
 
-/// The time between two looks at the noted mailboxes.
+/// The time between two checks of the mailboxes that may need a warning.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Minimum seconds between two warnings for a mailbox.
