@@ -37,7 +37,7 @@ fn unproven_sending_item(
     let has_failed = ledger
         .told_within_day(node_reports::now(api))
         .any(|problem| {
-            problem.evidence == Evidence::SentMail && !recovery::is_shown(api, problem, &nodes)
+            problem.evidence == Evidence::SentMail && !recovery::is_proven(api, problem, &nodes)
         });
 
     let sentence = "Mail to other servers has failed, and none was sent since.";

@@ -16,11 +16,11 @@ const KEY: &str = "ledger";
 const DAY: u64 = 24 * 3600;
 
 /// Maximum number of notices in any 24 hours.
-const MAX_PER_DAY: usize = 12;
+const MAX_NOTICES_PER_DAY: usize = 12;
 
 /// Number of daily notices that are reserved for new urgent problems, so that a flapping problem
 /// cannot hide an outage.
-const RESERVED_PER_DAY: usize = 4;
+const RESERVED_NOTICES_PER_DAY: usize = 4;
 
 /// Minimum seconds between two attempts, since another node may still be making the last one.
 const MIN_PAUSE_SECONDS: u64 = 120;
@@ -79,7 +79,7 @@ impl Ledger {
             .sent_within_day(now)
             .filter(|at| *at > self.told_at)
             .count();
-        now.abs_diff(self.attempted_at) < MIN_PAUSE_SECONDS << unconfirmed.min(MAX_PER_DAY)
+        now.abs_diff(self.attempted_at) < MIN_PAUSE_SECONDS << unconfirmed.min(MAX_NOTICES_PER_DAY)
     }
 
     pub(super) fn is_notice_due(
@@ -91,21 +91,22 @@ impl Ledger {
         let sent = self.sent_within_day(now).count();
         if lasting
             .iter()
-            .any(|problem| problem.is_urgent && self.is_news(problem))
+            .any(|problem| problem.is_urgent && self.is_new_or_worse(problem))
         {
-            return sent < MAX_PER_DAY;
+            return sent < MAX_NOTICES_PER_DAY;
         }
 
-        let needs_telling = |problem: &LastingProblem<'_>| {
+        let needs_notice = |problem: &LastingProblem<'_>| {
             let reminder_interval = if problem.is_urgent { DAY } else { 7 * DAY };
-            self.is_news(problem)
+            self.is_new_or_worse(problem)
                 || self.gone.contains(problem.key)
                 || now.abs_diff(self.told_at) >= reminder_interval
         };
-        sent < MAX_PER_DAY - RESERVED_PER_DAY && (is_any_over || lasting.iter().any(needs_telling))
+        sent < MAX_NOTICES_PER_DAY - RESERVED_NOTICES_PER_DAY
+            && (is_any_over || lasting.iter().any(needs_notice))
     }
 
-    fn is_news(&self, problem: &LastingProblem<'_>) -> bool {
+    fn is_new_or_worse(&self, problem: &LastingProblem<'_>) -> bool {
         self.told
             .get(problem.key)
             .is_none_or(|told| problem.is_urgent && !told.is_urgent)

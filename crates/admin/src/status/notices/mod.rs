@@ -92,7 +92,7 @@ impl Notifier {
 
         let over: Vec<_> = ledger
             .told()
-            .filter(|told| self.watch.is_gone(&told.key) && recovery::is_shown(api, told, nodes))
+            .filter(|told| self.watch.is_gone(&told.key) && recovery::is_proven(api, told, nodes))
             .cloned()
             .collect();
         if ledger.is_notice_due(&self.watch.lasting(), !over.is_empty(), now) {

@@ -143,8 +143,8 @@ fn is_seen_by(node: &NodeReport, kind: Kind) -> bool {
 /// Removes the item about delayed mail if that mail is only notices: otherwise each delayed notice
 /// would cause another. Returns the number of delayed notices on this node.
 async fn omit_delayed_notices(api: &Api, items: &mut Vec<AttentionItem>) -> ApiResult<u64> {
-    let place = items.iter().position(|item| item.kind == Kind::DelayedMail);
-    let Some((place, queue)) = place.zip(api.queue.as_ref()) else {
+    let index = items.iter().position(|item| item.kind == Kind::DelayedMail);
+    let Some((index, queue)) = index.zip(api.queue.as_ref()) else {
         return Ok(0);
     };
 
@@ -154,8 +154,8 @@ async fn omit_delayed_notices(api: &Api, items: &mut Vec<AttentionItem>) -> ApiR
         .iter()
         .filter_map(|node| Some(node.problems.as_ref()?.delayed_notices))
         .sum();
-    if items[place].total <= here + elsewhere {
-        items.remove(place);
+    if items[index].total <= here + elsewhere {
+        items.remove(index);
     }
     Ok(here)
 }
@@ -168,13 +168,13 @@ pub(super) fn of_nodes(nodes: &[NodeReport], is_cluster: bool) -> Vec<Problem> {
             let is_same = |known: &Problem| {
                 known.sentence == problem.sentence && known.names == problem.names
             };
-            let place = merged.iter().position(is_same).unwrap_or_else(|| {
+            let index = merged.iter().position(is_same).unwrap_or_else(|| {
                 merged.push(problem.clone());
                 merged.len() - 1
             });
             if is_cluster {
-                merged[place].nodes.push(node.name.clone());
-                merged[place].nodes.sort();
+                merged[index].nodes.push(node.name.clone());
+                merged[index].nodes.sort();
             }
         }
     }

@@ -38,7 +38,7 @@ impl Evidence {
 }
 
 /// Whether one of the `running` nodes that has had a problem shows that it is over.
-pub(super) fn is_shown(api: &Api, problem: &Problem, running: &[NodeReport]) -> bool {
+pub(super) fn is_proven(api: &Api, problem: &Problem, running: &[NodeReport]) -> bool {
     let mut witnesses = running
         .iter()
         .filter(|node| problem.nodes.is_empty() || problem.nodes.contains(&node.name));
