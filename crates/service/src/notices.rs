@@ -160,13 +160,8 @@ impl NoticeMailer {
                 .collect();
 
         for postmaster in &postmasters {
-            if self
-                .smtp
-                .directory
-                .domain(postmaster.domain())
-                .await?
-                .is_some()
-            {
+            let hosted_domain = self.smtp.directory.domain(postmaster.domain()).await?;
+            if hosted_domain.is_some() {
                 return Ok(Some(postmaster.clone()));
             }
         }

@@ -175,14 +175,12 @@ impl Rewrite {
         };
 
         Ok(found.map(|(Position { segment, offset }, header)| {
-            (
-                header.id,
-                Extent {
-                    segment,
-                    offset,
-                    length: header.length(),
-                },
-            )
+            let extent = Extent {
+                segment,
+                offset,
+                length: header.length(),
+            };
+            (header.id, extent)
         }))
     }
 
@@ -260,10 +258,10 @@ impl SyncedCopy {
                 .await?;
         }
 
-        match shared
+        let uncopied_bytes = shared
             .change(ERASE, 0, move |group| group.live(source))
-            .await?
-        {
+            .await?;
+        match uncopied_bytes {
             0 => Ok(end.offset),
             _ => Err(ErasureError::Damaged(source.to_string())),
         }

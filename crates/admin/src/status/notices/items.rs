@@ -18,11 +18,8 @@ pub(crate) async fn items(api: &Api, others: &[NodeReport]) -> ApiResult<Vec<Att
 
     let mut items = Vec::from_iter(undeliverable_item(api).await?);
     if mail_flow::of_nodes(api, others).sending.state != FlowState::Failing {
-        items.extend(unproven_sending_item(
-            api,
-            &Ledger::read(api).await?,
-            others,
-        ));
+        let ledger = Ledger::read(api).await?;
+        items.extend(unproven_sending_item(api, &ledger, others));
     }
     Ok(items)
 }

@@ -89,10 +89,10 @@ impl Ledger {
         now: u64,
     ) -> bool {
         let sent = self.sent_within_day(now).count();
-        if lasting
+        let has_new_urgent_problem = lasting
             .iter()
-            .any(|problem| problem.is_urgent && self.is_new_or_worse(problem))
-        {
+            .any(|problem| problem.is_urgent && self.is_new_or_worse(problem));
+        if has_new_urgent_problem {
             return sent < MAX_NOTICES_PER_DAY;
         }
 

@@ -121,7 +121,9 @@ fn has_turn(api: &Api, nodes: &[NodeReport]) -> bool {
 
     let place = senders.filter(|node| node.process < *own_process).count() as u64;
     let now = node_reports::now(api);
-    now / TURN_SECONDS % count == place && now % TURN_SECONDS < TURN_SECONDS - HANDOVER_SECONDS
+    let is_own_turn = now / TURN_SECONDS % count == place;
+    let is_before_handover = now % TURN_SECONDS < TURN_SECONDS - HANDOVER_SECONDS;
+    is_own_turn && is_before_handover
 }
 
 /// Sends one notice with all open problems, and with those that are over.

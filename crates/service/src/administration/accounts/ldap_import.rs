@@ -191,13 +191,12 @@ impl<'a> Inventory<'a> {
         let own = holders
             .iter()
             .find(|user| entry.is_some() && user.id.as_deref() == entry);
+        let are_all_inactive = holders
+            .iter()
+            .all(|user| matches!(user.state, State::Inactive(_)));
+
         match (own, holders) {
-            _ if holders
-                .iter()
-                .all(|user| matches!(user.state, State::Inactive(_))) =>
-            {
-                Outcome::Missing
-            }
+            _ if are_all_inactive => Outcome::Missing,
             (Some(user), _) | (None, [user]) if user.state == State::Unknown => without_flags(),
             (Some(user), _) if user.state == State::Active => Outcome::Unchanged,
             (None, [_]) if entry.is_none() => Outcome::Unchanged,
@@ -226,9 +225,9 @@ impl<'a> Inventory<'a> {
             .holders_of(address)
             .iter()
             .any(|user| user.id.is_some());
-        let outcome = match self
-            .outcome_of(address, entry.or(stored.filter(|_| is_enforced || has_ids)))
-        {
+        let expected_entry = entry.or(stored.filter(|_| is_enforced || has_ids));
+
+        let outcome = match self.outcome_of(address, expected_entry) {
             Outcome::Unchanged if self.options.converts && stored.is_none() && entry.is_some() => {
                 Outcome::Converted
             }

@@ -91,11 +91,8 @@ impl Administration {
         }
 
         let addresses = BTreeSet::from([self.directory.canonical(address)]);
-        for reference in ReferenceSearch::new(self)
-            .await?
-            .meaning(&addresses)
-            .await?
-        {
+        let mut search = ReferenceSearch::new(self).await?;
+        for reference in search.meaning(&addresses).await? {
             if reference.kind != ReferenceKind::Copy {
                 continue;
             }

@@ -110,11 +110,12 @@ impl LoginCache {
         } else {
             0
         };
-        match self
+        let cached_refusal = self
             .refusals
             .iter()
-            .find(|refusal| refusal.digest == key.digest)
-        {
+            .find(|refusal| refusal.digest == key.digest);
+
+        match cached_refusal {
             Some(refusal) => {
                 // A password that was wrong before must leave the last guess for a new password.
                 let has_no_guess_left = refusal.reason == RefusalReason::Refused(WRONG_PASSWORD)
