@@ -408,9 +408,11 @@ impl Store for Cassandra {
                 "new mail needs the key {id}, which is not in store.mail_key_file on this node"
             ));
         }
+
         if self.core.is_full() {
             return Health::Full;
         }
+
         if self.core.session.breaker.is_minority() {
             return Health::Degraded(format!(
                 "without {}, this side lacks a majority of the replicas, so it cannot accept, send \
@@ -426,6 +428,7 @@ impl Store for Cassandra {
             let others = self.core.absent_data_centers();
             return Health::Degraded(format!("the link to {others} is full"));
         }
+
         match self.core.session.breaker.report() {
             Some(report) => Health::Degraded(report),
             None => Health::Healthy,

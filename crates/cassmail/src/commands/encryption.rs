@@ -94,6 +94,7 @@ async fn retire(client: &Client, id: KeyId, yes: bool) -> Outcome {
     )
     .await?;
     print::data(format!("key {id} retired"));
+
     if let Some(key) = key
         && let Some(line) = key.line
     {

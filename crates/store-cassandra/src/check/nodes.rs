@@ -176,6 +176,7 @@ pub(super) fn of_node(node: &QueriedNode) -> Finding {
         let remedy = "use Apache Cassandra 4.1 or 5.0: cassmail reads at EACH_QUORUM";
         return Finding::failure(about, "ScyllaDB", remedy);
     }
+
     let found = format!("Cassandra {}", answer.version);
     let release = answer.release();
     if release.is_tested() {

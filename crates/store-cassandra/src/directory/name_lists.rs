@@ -56,6 +56,7 @@ impl Core {
         } else {
             (Cql::DropName, row![at, domain, shard_of(local), local])
         };
+
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         self.session.change(verb, deadline, vec![change]).await
     }
@@ -77,10 +78,12 @@ impl Core {
             reads.push(read);
         }
         let shards = try_run_all(MAX_CONCURRENT_READS, reads).await?;
+
         // After the end of a full page its shard may have more.
         let ends = shards.iter().filter(|names| names.len() >= page);
         let up_to = ends.filter_map(|names| names.last()).min().cloned();
         let up_to = up_to.map(|(name, _)| name);
+
         let mut names: Vec<_> = shards.into_iter().flatten().collect();
         names.retain(|(name, _)| up_to.as_ref().is_none_or(|end| name <= end));
         names.sort_unstable();
@@ -99,6 +102,7 @@ impl Core {
             AddressFilter::InUse | AddressFilter::Accounts => limit,
             AddressFilter::Aliases => limit.max(ALIAS_SEARCH_PAGE_SIZE),
         };
+
         let mut after = after.map_or_else(String::new, |after| after.as_str().to_owned());
         let mut found = Vec::new();
         while found.len() < limit {
@@ -107,6 +111,7 @@ impl Core {
                 .names
                 .into_iter()
                 .filter(|(_, kind)| filter != AddressFilter::Aliases || *kind != Some(ACCOUNT));
+
             while found.len() < limit {
                 let room = limit - found.len();
                 let next = names.by_ref().take(room);
@@ -118,6 +123,7 @@ impl Core {
                 let entries = try_run_all(MAX_CONCURRENT_READS, reads).await?;
                 found.extend(entries.into_iter().flatten());
             }
+
             match read.up_to {
                 Some(end) => after = end,
                 None => break,
@@ -137,6 +143,7 @@ impl Core {
         let after = after.as_ref().map_or("", LocalPart::as_str);
         let page = limit.div_ceil(SHARDS.into());
         let read = self.list_names(verb, domain, after, page).await?;
+
         let mut names = Vec::with_capacity(read.names.len());
         for listed in read.names.chunks(MAX_CONCURRENT_READS) {
             let reads = listed
@@ -150,6 +157,7 @@ impl Core {
                 }
             }
         }
+
         let next = read.up_to.as_deref().map(local).transpose()?;
         Ok(AddressNames { names, next })
     }

@@ -601,6 +601,7 @@ impl Checker<'_> {
                 return Ok(true);
             }
         }
+
         let id = listed.location.id;
         if self.row_at_all(bucket, id).await?.is_some() {
             result.find(Count::Damaged, bucket, id);

@@ -138,6 +138,7 @@ impl Ledger {
         for problem in over {
             self.told.remove(&problem.key);
         }
+
         // Of problems with the same key, the worst stays.
         for problem in open.iter().rev() {
             let told = Problem {

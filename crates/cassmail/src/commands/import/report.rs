@@ -39,6 +39,7 @@ pub(super) fn print_remarks(file: &Path, report: &ImportReport) {
 /// Prints the totals, and says which accounts keep their passwords or need attention.
 pub(super) fn print_totals(report: &ImportReport, is_check: bool) {
     print::remark(totals(report, is_check));
+
     if !report.schemes.is_empty() {
         let schemes = report.schemes.iter();
         let schemes = schemes.map(|(scheme, number)| format!("{number} {scheme}"));
@@ -53,6 +54,7 @@ pub(super) fn print_totals(report: &ImportReport, is_check: bool) {
         );
         print::remark(format!("{values} in clear"));
     }
+
     if report.without_scram_keys > 0 {
         let accounts = print::count(
             report.without_scram_keys,

@@ -32,6 +32,7 @@ impl Administration {
         if hash == "*" {
             return Ok(Credentials::without_password());
         }
+
         if let Some(entry) = ldap_entry_id(hash) {
             self.check_all_nodes_know(NewerSetting::LdapPassword)
                 .await?;
@@ -40,6 +41,7 @@ impl Administration {
                 ..Credentials::of_hash(hash)
             });
         }
+
         let imported = self.passwords.import(hash)?;
         let setting = match old_scheme(&imported) {
             None => return Ok(imported),

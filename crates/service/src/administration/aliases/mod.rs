@@ -246,6 +246,7 @@ impl Administration {
             .forwarding;
         let old_copy = old.as_ref().map(|old| old.keeps_copy);
         let keeps_copy = change.keeps_copy.or(old_copy).unwrap_or(false);
+
         let targets = match change.targets {
             Some(targets) if targets.is_empty() => {
                 return self
@@ -266,6 +267,7 @@ impl Administration {
             }
             None => old.ok_or(AdministrationError::NoTarget)?.targets,
         };
+
         self.check_all_nodes_know(NewerSetting::AccountForward)
             .await?;
         let new = Some(Forwarding {

@@ -296,6 +296,7 @@ impl Administration {
         if domain.alias_of.is_some() {
             return Ok(DomainUsage::default());
         }
+
         let read = |(_, id)| async move {
             let counted = self.quotas.counted(Receiver::new(id, Quota::default()));
             Ok((
@@ -305,6 +306,7 @@ impl Administration {
         };
         let walk = AccountWalk::new(&domain.name);
         let (counts, sizes) = walk.finish(&*self.store, read).await?;
+
         Ok(DomainUsage {
             counts,
             used: sizes
