@@ -31,7 +31,7 @@ impl LargestTrash {
         let (domain, usage) = self.domains.iter().max_by_key(|(_, usage)| usage.octets)?;
         let mebibytes = |bytes: u64| bytes.div_ceil(1024 * 1024);
         Some(format!(
-            "The largest of an account is that of {account} ({} MiB), and of a domain that of \
+            "The account with the largest trash is {account} ({} MiB), and the domain is \
              {domain} ({} MiB in {}); to delete these: cassmail trash empty --domain {domain}",
             mebibytes(*account_bytes),
             mebibytes(usage.octets),
