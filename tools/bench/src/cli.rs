@@ -7,7 +7,6 @@ use std::time::Duration;
 use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
 
 use crate::arrivals::Plan;
-use crate::floor::FloorArgs;
 use crate::hostile::HostileArgs;
 use crate::mailboxes::MailboxChoice;
 use crate::message::Content;
@@ -57,8 +56,6 @@ pub(crate) enum Command {
     Hostile(HostileArgs),
     /// Measure how long one mailbox takes to open and to list.
     Mailbox(MailboxArgs),
-    /// Serve POP3 on the loopback without storing anything, to measure what no server can avoid.
-    Floor(FloorArgs),
 }
 
 /// How SMTP connections are encrypted.

@@ -48,12 +48,6 @@
 //!     --victims b@example.org,c@example.org --password secret --pid 4711
 //! ```
 //!
-//! A POP3 server that stores nothing, as the floor for the CPU time of a session:
-//!
-//! ```text
-//! cassmail-bench floor --port 1110 --messages 100
-//! ```
-//!
 //! # Good to know
 //!
 //! - Exit codes: 0 success, 1 failure (operations failed, unless `--allow-errors`; promises
@@ -73,7 +67,6 @@
 mod arrivals;
 mod cli;
 mod clock;
-mod floor;
 mod hostile;
 mod ledger;
 mod mailboxes;
@@ -120,9 +113,6 @@ fn run(command: Command) -> Result<bool> {
         output::present(&report, &report.table(), args.json.as_deref())?;
         return Ok(report.is_good());
     }
-    if let Command::Floor(args) = command {
-        return floor::serve(&args).map(|()| true);
-    }
     let (CommandReport { report, good }, json) = perform(command)?;
     output::present(&report, &report.table(), json.as_deref())?;
     Ok(good)
@@ -149,7 +139,7 @@ fn perform(command: Command) -> Result<(CommandReport, Option<PathBuf>)> {
             let json = args.json.clone();
             (Report::of_findings(verify::verify(args)?), json, false)
         }
-        Command::Hostile(_) | Command::Floor(_) => anyhow::bail!("it has no such report"),
+        Command::Hostile(_) => anyhow::bail!("it has no such report"),
         Command::Mailbox(args) => {
             let json = args.json.clone();
             (

@@ -69,7 +69,7 @@ mod tests {
     fn the_lines_of_ci_and_of_the_documents_are_accepted() {
         for line in [
             "bench faults cut --quick --built --running 247",
-            "bench embedded users mailboxes --rounds 5 --release --no-peers --beside /bin/sh",
+            "bench embedded users peak --rounds 5 --release --no-peers --beside /bin/sh",
             "bench scale 3/1 growth --c1 --write",
             "bench soak 300000 --minutes 2",
             "demo --large --net 7 --program x",

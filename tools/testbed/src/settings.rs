@@ -58,11 +58,6 @@ pub fn differences_wanted() -> bool {
     variable("CASSMAIL_DIFFERENCES").is_some_and(|value| value == "1")
 }
 
-/// Whether tests that print figures run long enough for exact ones: `CASSMAIL_MEASURE=1`.
-pub fn is_measuring() -> bool {
-    variable("CASSMAIL_MEASURE").is_some_and(|value| value == "1")
-}
-
 /// Whether tests write the files with which they would compare: `CASSMAIL_BLESS=1`.
 pub fn is_blessing() -> bool {
     variable("CASSMAIL_BLESS").is_some_and(|value| value == "1")

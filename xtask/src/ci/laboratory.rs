@@ -10,14 +10,7 @@ use super::runner::TestRunner;
 use super::step::Step;
 
 /// The benchmarks of the embedded store that compile nothing.
-const BENCHMARKS: [&str; 6] = [
-    "embedded",
-    "outbound",
-    "moving",
-    "hostile",
-    "administration",
-    "soak",
-];
+const BENCHMARKS: [&str; 5] = ["embedded", "outbound", "moving", "hostile", "soak"];
 
 /// Runs one command at a time, since each takes all processors.
 pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {

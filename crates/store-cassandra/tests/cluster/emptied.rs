@@ -57,18 +57,18 @@ const ONE_PARTITION: &str = "CREATE TABLE IF NOT EXISTS one_partition \
 
 /// The mailbox, and all that is done with it.
 pub(crate) struct EmptiedMailbox {
-    pub(crate) writers: [WriterNode; 2],
-    pub(crate) clock: Arc<OffsetClock>,
+    writers: [WriterNode; 2],
+    clock: Arc<OffsetClock>,
     pub(crate) account: AccountId,
     pub(crate) one: OnePartition,
-    pub(crate) session: Arc<Session>,
+    session: Arc<Session>,
     /// How often it was emptied.
     times: usize,
 }
 
 /// A node of cassmail.
-pub(crate) struct WriterNode {
-    pub(crate) store: Cassandra,
+struct WriterNode {
+    store: Cassandra,
     minter: IdMinter,
 }
 
@@ -132,7 +132,7 @@ impl EmptiedMailbox {
     }
 
     /// Delivers a mail through one of the two nodes.
-    pub(crate) async fn deliver(&self, account: AccountId, number: usize) -> MessageId {
+    async fn deliver(&self, account: AccountId, number: usize) -> MessageId {
         let writer = &self.writers[number % 2];
         let id = writer.minter.mint(self.clock.wall());
         writer.deliver(account, id).await
@@ -194,7 +194,7 @@ impl WriterNode {
         }
     }
 
-    pub(crate) async fn account(&self, name: &str) -> AccountId {
+    async fn account(&self, name: &str) -> AccountId {
         let new = NewAccount::new(
             format!("{name}@example.org").parse().expect("an address"),
             Credentials::of_hash("$argon2id$"),

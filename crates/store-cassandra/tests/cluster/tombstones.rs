@@ -1,5 +1,5 @@
 //! A mailbox that is emptied again and again is a queue, and a partition that was a queue is full
-//! of tombstones. The long form is `cargo lab bench tombstones`.
+//! of tombstones.
 
 use std::sync::Arc;
 

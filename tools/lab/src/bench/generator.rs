@@ -12,7 +12,7 @@ use cassmail_testbed::Process;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::place::{Place, free_ports};
+use super::place::Place;
 use super::process::start_in_sight;
 
 /// The mailboxes that every server has; all have the same password.
@@ -67,13 +67,6 @@ pub(super) const BROKEN: [&str; 9] = [
     "phantom",
     "foreign",
 ];
-
-/// A POP3 server that stores nothing, while it runs.
-#[derive(Debug)]
-pub(super) struct Floor {
-    process: Process,
-    port: u16,
-}
 
 /// A run that has not ended.
 #[derive(Debug)]
@@ -175,21 +168,6 @@ impl Generator {
         self.start(command)?.report(timeout)
     }
 
-    /// Starts the floor, whose mailboxes have this number of messages of 10 KiB.
-    pub(super) fn start_floor(&self, messages: u32) -> Result<Floor> {
-        let [port] = free_ports()?;
-        let mut command = self.command("floor", &[]);
-        command.args([
-            "--port",
-            &port.to_string(),
-            "--messages",
-            &messages.to_string(),
-        ]);
-        let process = start_in_sight(command)?;
-        process.wait_for_port(port)?;
-        Ok(Floor { process, port })
-    }
-
     fn command(&self, what: &str, measured_ports: &[MeasuredPort]) -> Command {
         let mut command = Command::new(&self.program);
         command.arg(what);
@@ -213,15 +191,6 @@ impl Generator {
 fn watch(command: &mut Command, measured_ports: &[MeasuredPort]) {
     for measured_port in measured_ports {
         command.args(["--pid", &measured_port.process.to_string()]);
-    }
-}
-
-impl Floor {
-    pub(super) fn measured_port(&self) -> MeasuredPort {
-        MeasuredPort {
-            port: self.port,
-            process: self.process.id(),
-        }
     }
 }
 

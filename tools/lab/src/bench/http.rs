@@ -1,23 +1,10 @@
-//! Times requests to the admin port.
+//! Sends requests to the admin port.
 
 use anyhow::{Context as _, Result, bail};
 use cassmail_testbed::{Wire, http_request};
 use serde_json::{Value, json};
 
-use crate::bench::clock;
 use crate::bench::generator::PASSWORD;
-use crate::bench::report::median;
-
-/// How often each page is requested.
-const REQUESTS_PER_PAGE: usize = 25;
-
-/// The time of each answer to a request, in milliseconds.
-#[derive(Debug)]
-pub(super) struct PageTimes {
-    pub(super) what: &'static str,
-    pub(super) times: Vec<f64>,
-    pub(super) octets: usize,
-}
 
 /// The admin port without TLS, with a connection for each request as on the command line.
 pub(super) struct HttpApi {
@@ -56,31 +43,6 @@ impl HttpApi {
         let header = format!("Host: localhost\r\n{login}\r\nContent-Type: {kind}\r\n");
         let request = format!("{method} {path}");
         http_request(Wire::connect(self.port)?, &request, &header, body)
-    }
-
-    pub(super) fn time(&self, what: &'static str, path: &str) -> Result<PageTimes> {
-        let mut page = PageTimes {
-            what,
-            times: Vec::with_capacity(REQUESTS_PER_PAGE),
-            octets: 0,
-        };
-        for _ in 0..REQUESTS_PER_PAGE {
-            let begin = clock::now();
-            page.octets = self.get(path)?.len();
-            let took = clock::now().duration_since(begin);
-            page.times.push(took.as_secs_f64() * 1000.0);
-        }
-        Ok(page)
-    }
-}
-
-impl PageTimes {
-    pub(super) fn median(&self) -> f64 {
-        median(self.times.iter().copied()).unwrap_or_default()
-    }
-
-    pub(super) fn slowest(&self) -> f64 {
-        self.times.iter().copied().fold(0.0, f64::max)
     }
 }
 

@@ -1,6 +1,5 @@
 //! Benchmarks and long crash tests; each prints its result.
 
-mod administration;
 mod cassandra;
 mod cassmail;
 mod certificate;
@@ -38,10 +37,9 @@ mod soak;
 mod space;
 mod spread;
 mod summary;
-mod tombstones;
 mod tuning;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 
 use hostile::Exempt;
@@ -90,17 +88,10 @@ enum Benchmark {
     },
     /// Two data centers with a distance and a limited link between them.
     Distance(distance::Selection),
-    /// Lists and pages with 100 000 accounts and a million messages; some five minutes.
-    Administration,
     /// Full load with a check, a backup, a kill -9 and a stop; some ninety minutes.
     Soak {
         /// Messages in the index before the load (five million).
         messages: Option<u32>,
-    },
-    /// Ten days of a mailbox that is emptied every hour, in some ten minutes.
-    Tombstones {
-        days: Option<u32>,
-        mails_a_day: Option<u32>,
     },
     /// The experiment of Apache James on two data centers; some twenty minutes.
     James,
@@ -138,8 +129,23 @@ enum Benchmark {
     },
 }
 
+impl Benchmark {
+    /// Whether a document shows the figures. The others only have to stay within their limits.
+    fn has_table(&self) -> bool {
+        !matches!(
+            self,
+            Self::Moving | Self::Hostile { .. } | Self::Soak { .. }
+        )
+    }
+}
+
 pub(crate) fn run(arguments: Arguments) -> Result<()> {
     let options = &arguments.options;
+    ensure!(
+        !options.write || arguments.benchmark.has_table(),
+        "this load test has no table in the documents; leave out --write"
+    );
+
     match arguments.benchmark {
         Benchmark::Embedded { parts } => embedded::run(options, &parts),
         Benchmark::Outbound => outbound::run(options),
@@ -151,9 +157,7 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
         }
         Benchmark::Cassandra { jit } => cassandra::run(options, &jit),
         Benchmark::Distance(selection) => distance::run(options, &selection),
-        Benchmark::Administration => administration::run(options),
         Benchmark::Soak { messages } => soak::run(options, messages),
-        Benchmark::Tombstones { days, mails_a_day } => tombstones::run(options, days, mails_a_day),
         Benchmark::James => james::run(options),
         Benchmark::Mailboxes => mailboxes::run(options),
         Benchmark::Tuning => tuning::run(options),

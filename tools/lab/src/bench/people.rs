@@ -7,10 +7,6 @@ use std::path::Path;
 
 use anyhow::Result;
 
-/// The hash of no password: sixteen octets of salt, thirty-two of hash.
-const HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHRzYWx0c2FsdA\
-    $aGFzaGhhc2hoYXNoaGFzaGhhc2hoYXNoaGFzaGhhc2g";
-
 /// The cheapest password hashes. They stand for the logins that a node remembers: real ones would
 /// take an hour to warm up for all accounts on all nodes.
 pub(super) const CHEAP_LOGINS: &str =
@@ -25,11 +21,6 @@ pub(super) fn accounts(numbers: &RangeInclusive<u32>) -> String {
 
 pub(super) fn address(n: u32) -> String {
     format!("user{n}@example.org")
-}
-
-/// Writes the accounts with these numbers, with a hash from another server; returns the path.
-pub(super) fn write_import(folder: &Path, numbers: RangeInclusive<u32>) -> Result<String> {
-    write_passwords(&folder.join("accounts.csv"), numbers.map(address), HASH)
 }
 
 /// Writes a table of addresses that have the same password or hash; returns the path.

@@ -55,7 +55,7 @@ impl Place {
     }
 
     /// Builds the programs with these arguments for cargo, and prepares a place for them.
-    pub(super) fn prepare_for(parent: &Path, build: Build, what: &[&str]) -> Result<Self> {
+    fn prepare_for(parent: &Path, build: Build, what: &[&str]) -> Result<Self> {
         match build {
             Build::Dist => run(cargo(&[&["build", "--profile", "dist"], what].concat()))?,
             Build::Release => run(cargo(&[&["build", "--release"], what].concat()))?,

@@ -185,22 +185,16 @@ mod tests {
         for name in [
             "embedded",
             "embedded-users",
-            "embedded-mailboxes",
             "embedded-restart",
             "outbound",
-            "moving",
             "crash",
             "fuzz",
             "cassandra",
-            "tombstones",
             "distance-latency",
             "distance-burst",
             "distance-overload",
             "james",
             "faults",
-            "hostile",
-            "soak",
-            "administration",
         ] {
             let document = std::fs::read_to_string(root().join(document_of(name))).unwrap();
             assert!(replaced(&document, name, "").is_some(), "{name}");

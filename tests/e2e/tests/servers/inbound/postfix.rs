@@ -8,8 +8,8 @@ use super::scene::{Scene, WAIT, assert_has, first_file};
 
 pub(super) struct PostfixHost {
     /// It also listens at this port of the loopback.
-    pub(super) port: u16,
-    pub(super) program: EnclosedProgram,
+    port: u16,
+    program: EnclosedProgram,
 }
 
 impl PostfixHost {

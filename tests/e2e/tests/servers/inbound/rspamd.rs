@@ -37,27 +37,10 @@ pub(super) fn start_with_scanner(scene: &Scene) -> EnclosedProgram {
         ("/run/test.ndb", signature),
     ];
     let script = format!("cp /run/test.ndb /var/lib/clamav\n{WITH_SCANNER}{START}");
-    launch(scene, &files, &script)
-}
 
-/// Starts rspamd with nothing but SPF, DKIM, DMARC and the field for their results.
-pub(super) fn start_for_senders(scene: &Scene) -> EnclosedProgram {
-    let only = "senders { ip = \"0.0.0.0/0\"; apply { symbols_enabled = \
-                [\"SPF_CHECK\", \"DKIM_CHECK\", \"DMARC_CHECK\", \"MILTER_HEADERS\"]; } }";
-    let files = [
-        ("/etc/rspamd/local.d/settings.conf", only.to_owned()),
-        (
-            "/etc/rspamd/local.d/milter_headers.conf",
-            "use = [\"authentication-results\"];".to_owned(),
-        ),
-    ];
-    launch(scene, &files, START)
-}
-
-fn launch(scene: &Scene, files: &[(&str, String)], script: &str) -> EnclosedProgram {
     let enclosure = scene.machine("rspamd", "rspamd");
-    for (path, text) in files {
+    for (path, text) in &files {
         enclosure.write(path, text);
     }
-    enclosure.serve(&["sh", "-euc", script], 11333)
+    enclosure.serve(&["sh", "-euc", &script], 11333)
 }

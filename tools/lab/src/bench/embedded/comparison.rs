@@ -14,8 +14,6 @@ pub(super) enum Side {
     OtherBuild,
     /// Postfix or Dovecot.
     Peer,
-    /// A server that stores nothing.
-    Floor,
 }
 
 /// One kind of load.
@@ -47,7 +45,6 @@ impl Side {
             Self::Cassmail => "cassmail",
             Self::OtherBuild => "other-build",
             Self::Peer => "peer",
-            Self::Floor => "floor",
         }
     }
 }
@@ -103,7 +100,7 @@ impl Comparison {
 
     /// A row for each load, with the CPU time of each side.
     pub(super) fn table(&self) -> Table {
-        let mut others = vec![Side::OtherBuild, Side::Peer, Side::Floor];
+        let mut others = vec![Side::OtherBuild, Side::Peer];
         others.retain(|side| self.series.iter().any(|it| it.side == *side));
         let mut head = vec!["CPU ms", "cassmail"];
         head.extend(others.iter().flat_map(|side| [side.name(), "times"]));
@@ -166,7 +163,7 @@ mod tests {
         }
         let ratio = |case, side| comparison.ratio(case, side);
         assert_eq!(ratio(POLL, Side::Peer), Some(4.0));
-        assert_eq!(ratio(POLL, Side::Floor), None);
+        assert_eq!(ratio(POLL, Side::OtherBuild), None);
         assert_eq!(ratio(MAIL, Side::Peer), None);
     }
 

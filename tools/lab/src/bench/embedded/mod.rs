@@ -1,7 +1,6 @@
 //! Measures the embedded store, in parts that each have their own servers.
 
 mod comparison;
-mod mailboxes;
 mod peak;
 mod restart;
 mod servers;
@@ -27,7 +26,7 @@ struct Part {
     measure: fn(&Bench) -> Result<PartReport>,
 }
 
-const PARTS: [Part; 4] = [
+const PARTS: [Part; 3] = [
     Part {
         name: "peak",
         section: "embedded",
@@ -37,11 +36,6 @@ const PARTS: [Part; 4] = [
         name: "users",
         section: "embedded-users",
         measure: users::measure,
-    },
-    Part {
-        name: "mailboxes",
-        section: "embedded-mailboxes",
-        measure: mailboxes::measure,
     },
     Part {
         name: "restart",

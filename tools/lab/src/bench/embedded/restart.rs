@@ -6,7 +6,7 @@ use anyhow::Result;
 use xtask::command::say;
 
 use super::comparison::Side;
-use super::servers::{Accounts, Instance, Setup};
+use super::servers::{Accounts, Instance};
 use super::{Bench, PartReport};
 use crate::bench::certificate::Certificate;
 use crate::bench::generator::Load;
@@ -29,7 +29,7 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let accounts = Accounts::first(bench.options.accounts.unwrap_or(usual));
     let place = bench.place.another()?;
     let certificate = Certificate::create(place.path());
-    let instance = Instance::start(bench, &place, Side::Cassmail, Setup::Tls(&certificate))?;
+    let instance = Instance::start(bench, &place, Side::Cassmail, &certificate)?;
     say(&format!("hashing {} passwords", accounts.count));
     instance.create(&place, accounts)?;
     let instance = instance.restart()?;

@@ -13,23 +13,14 @@ use crate::bench::place::{Place, free_ports};
 /// Accounts in one import, which has to end within the time limit of a command.
 const ACCOUNTS_PER_IMPORT: usize = 2000;
 
-/// How the builds are configured.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Setup<'a> {
-    /// The default settings with this certificate; POP3 has TLS from the first byte.
-    Tls(&'a Certificate),
-    /// No TLS, and these additional settings.
-    Clear(&'a str),
-}
-
 /// A running build of cassmail.
 #[derive(Debug)]
 pub(super) struct Instance {
     pub(super) side: Side,
     server: RunningServer,
     cassmail: Cassmail,
-    /// The port of POP3 with TLS, if the loads use that.
-    pop3s: Option<u16>,
+    /// The port of POP3 with TLS.
+    pop3s: u16,
 }
 
 /// Accounts with consecutive numbers.
@@ -41,26 +32,31 @@ pub(super) struct Accounts {
 
 impl Instance {
     /// Starts cassmail and the other build, if there is one, with a domain and no accounts.
-    pub(super) fn start_all(bench: &Bench, place: &Place, setup: Setup) -> Result<Vec<Self>> {
+    pub(super) fn start_all(
+        bench: &Bench,
+        place: &Place,
+        certificate: &Certificate,
+    ) -> Result<Vec<Self>> {
         let other = bench.options.beside.as_ref().map(|_| Side::OtherBuild);
         let sides = [Side::Cassmail].into_iter().chain(other);
         sides
-            .map(|side| Self::start(bench, place, side, setup))
+            .map(|side| Self::start(bench, place, side, certificate))
             .collect()
     }
 
-    pub(super) fn start(bench: &Bench, place: &Place, side: Side, setup: Setup) -> Result<Self> {
+    pub(super) fn start(
+        bench: &Bench,
+        place: &Place,
+        side: Side,
+        certificate: &Certificate,
+    ) -> Result<Self> {
         let [smtp, pop3, pop3s] = free_ports()?;
-        let (more, pop3s) = match setup {
-            Setup::Tls(certificate) => (tls_settings(certificate, pop3s), Some(pop3s)),
-            Setup::Clear(more) => (more.to_owned(), None),
-        };
         let installation = Installation {
             name: side.name(),
             store: &bench.options.store,
             accounts: Vec::new(),
             ports: Ports { smtp, pop3 },
-            more: &more,
+            more: &tls_settings(certificate, pop3s),
         };
         let mut cassmail = Cassmail::install_as(place, installation)?;
         if let (Side::OtherBuild, Some(program)) = (side, &bench.options.beside) {
@@ -94,7 +90,7 @@ impl Instance {
 
     pub(super) fn target(&self) -> Target {
         let mut target = self.server.target.clone();
-        target.pop3.port = self.pop3s.unwrap_or(target.pop3.port);
+        target.pop3.port = self.pop3s;
         target
     }
 }

@@ -5,7 +5,7 @@ use anyhow::Result;
 use xtask::command::say;
 
 use super::comparison::{Case, Comparison, Side};
-use super::servers::{Accounts, Instance, Setup};
+use super::servers::{Accounts, Instance};
 use super::{Bench, PartReport};
 use crate::bench::certificate::Certificate;
 use crate::bench::generator::{Load, Target};
@@ -136,7 +136,7 @@ fn with_rsa(bench: &Bench, certificate: &Certificate, comparison: &mut Compariso
 impl Servers {
     fn start(bench: &Bench, certificate: &Certificate) -> Result<Self> {
         let place = bench.place.another()?;
-        let instances = Instance::start_all(bench, &place, Setup::Tls(certificate))?;
+        let instances = Instance::start_all(bench, &place, certificate)?;
         for instance in &instances {
             instance.create(&place, ALL)?;
         }
