@@ -67,13 +67,28 @@ pub fn cpu_of(process: u32) -> Result<Duration> {
     cpu_in(&stat).with_context(|| format!("process {process} has no CPU time"))
 }
 
-/// User and system time; /proc counts hundredths of a second.
+/// The CPU time of all programs that this process has started and waited for.
+pub fn cpu_of_children() -> Result<Duration> {
+    const CUTIME: usize = 16;
+
+    let stat = fs::read_to_string("/proc/self/stat")?;
+    times_at(&stat, CUTIME).context("this process has no CPU time")
+}
+
 fn cpu_in(stat: &str) -> Option<Duration> {
+    const UTIME: usize = 14;
+
+    times_at(stat, UTIME)
+}
+
+/// The user time in the field with this number, plus the system time in the next. /proc counts
+/// hundredths of a second.
+fn times_at(stat: &str, field: usize) -> Option<Duration> {
     const MILLISECONDS_PER_TICK: u64 = 10;
 
-    // The second field is a name, which may have spaces and brackets; utime is the 14th.
+    // The second field is a name, which may have spaces and brackets.
     let (_, fields) = stat.rsplit_once(')')?;
-    let mut fields = fields.split_ascii_whitespace().skip(11);
+    let mut fields = fields.split_ascii_whitespace().skip(field - 3);
     let user: u64 = fields.next()?.parse().ok()?;
     let system: u64 = fields.next()?.parse().ok()?;
 

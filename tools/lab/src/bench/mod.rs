@@ -1,5 +1,6 @@
 //! Benchmarks and long crash tests; each prints its result.
 
+mod build_times;
 mod cassandra;
 mod cassmail;
 mod certificate;
@@ -127,6 +128,8 @@ enum Benchmark {
         /// By default all.
         names: Vec<String>,
     },
+    /// The builds and `cargo test` in a fresh clone; some forty minutes.
+    BuildTimes,
 }
 
 impl Benchmark {
@@ -164,5 +167,6 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
         Benchmark::Space => space::run(options),
         Benchmark::Scale { parts, c1 } => scale::run(options, &parts, c1),
         Benchmark::Faults { names } => faults::run(options, &names),
+        Benchmark::BuildTimes => build_times::run(options),
     }
 }

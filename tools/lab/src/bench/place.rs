@@ -54,6 +54,11 @@ impl Place {
         Ok(place)
     }
 
+    /// Creates the folder, and builds nothing.
+    pub(super) fn without_programs(options: &Options) -> Result<Self> {
+        Self::prepare_for(&options.folder, Build::Ready, &[])
+    }
+
     /// Builds the programs with these arguments for cargo, and prepares a place for them.
     fn prepare_for(parent: &Path, build: Build, what: &[&str]) -> Result<Self> {
         match build {

@@ -195,6 +195,7 @@ mod tests {
             "distance-overload",
             "james",
             "faults",
+            "build-times",
         ] {
             let document = std::fs::read_to_string(root().join(document_of(name))).unwrap();
             assert!(replaced(&document, name, "").is_some(), "{name}");
