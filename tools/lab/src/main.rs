@@ -6,6 +6,7 @@ mod compare;
 mod demo;
 mod fuzz;
 mod plot;
+mod release;
 mod simulate;
 
 use std::process::ExitCode;
@@ -26,6 +27,7 @@ enum Command {
     Fuzz(fuzz::Arguments),
     Simulate(simulate::Arguments),
     Bench(bench::Arguments),
+    MeasureRelease(release::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -36,6 +38,7 @@ fn main() -> ExitCode {
         Command::Fuzz(arguments) => fuzz::run(arguments),
         Command::Simulate(arguments) => simulate::run(arguments),
         Command::Bench(arguments) => bench::run(arguments),
+        Command::MeasureRelease(arguments) => release::run(&arguments),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

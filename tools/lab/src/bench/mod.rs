@@ -45,7 +45,9 @@ use clap::{Args, Subcommand};
 
 use hostile::Exempt;
 use options::Options;
-pub(crate) use report::{Table, write_section, write_section_of};
+pub(crate) use report::{
+    Table, replace_section, split_at_section, write_section, write_section_of,
+};
 
 /// Run a benchmark or a long crash test.
 #[derive(Args)]

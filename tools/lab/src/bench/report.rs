@@ -123,7 +123,7 @@ pub(crate) fn write_section_of(document: &str, name: &str, text: &str) -> Result
     let found = fs::read_to_string(&path).with_context(|| format!("cannot read {document}"))?;
     let text = text.split_once(DETAILS).map_or(text, |(main, _)| main);
     let text = format!("{}\n\n{}", text.trim_end(), provenance()?);
-    let written = replaced(&found, name, &text)
+    let written = replace_section(&found, name, &text)
         .with_context(|| format!("{document} has no place for the figures of {name}"))?;
     fs::write(&path, written).with_context(|| format!("cannot write {document}"))?;
     say(&format!("wrote {document}"));
@@ -139,22 +139,24 @@ fn provenance() -> Result<String> {
 }
 
 /// The document with `text` between the marks of `name`; none without the marks.
-fn replaced(document: &str, name: &str, text: &str) -> Option<String> {
-    let (begin, end) = (
-        format!("<!-- begin {name} -->\n"),
-        format!("<!-- end {name} -->"),
-    );
-    let (before, rest) = document.split_once(&begin)?;
-    let (_, after) = rest.split_once(&end)?;
-    Some(format!(
-        "{before}{begin}\n{}\n\n{end}{after}",
-        text.trim_end()
-    ))
+pub(crate) fn replace_section(document: &str, name: &str, text: &str) -> Option<String> {
+    let [before, _, after] = split_at_section(document, name)?;
+    Some(format!("{before}\n{}\n\n{after}", text.trim_end()))
+}
+
+/// The text before a section, the section, and the text after it. Its marks are in the outer parts.
+pub(crate) fn split_at_section<'a>(document: &'a str, name: &str) -> Option<[&'a str; 3]> {
+    let begin = format!("<!-- begin {name} -->\n");
+    let end = format!("<!-- end {name} -->");
+
+    let (before, rest) = document.split_at(document.find(&begin)? + begin.len());
+    let (section, after) = rest.split_at(rest.find(&end)?);
+    Some([before, section, after])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Table, document_of, median, replaced};
+    use super::{Table, document_of, median, replace_section};
     use xtask::command::root;
 
     #[test]
@@ -176,8 +178,11 @@ mod tests {
     fn only_text_between_the_marks_is_replaced() {
         let document = "a\n<!-- begin x -->\nold\n<!-- end x -->\nb\n";
         let expected = "a\n<!-- begin x -->\n\nnew\n\n<!-- end x -->\nb\n";
-        assert_eq!(replaced(document, "x", "new\n").as_deref(), Some(expected));
-        assert_eq!(replaced(document, "y", "new"), None);
+        assert_eq!(
+            replace_section(document, "x", "new\n").as_deref(),
+            Some(expected)
+        );
+        assert_eq!(replace_section(document, "y", "new"), None);
     }
 
     #[test]
@@ -198,7 +203,7 @@ mod tests {
             "build-times",
         ] {
             let document = std::fs::read_to_string(root().join(document_of(name))).unwrap();
-            assert!(replaced(&document, name, "").is_some(), "{name}");
+            assert!(replace_section(&document, name, "").is_some(), "{name}");
         }
     }
 }
