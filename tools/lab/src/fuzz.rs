@@ -6,11 +6,11 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use xtask::command::{binary, cargo, output, root, run as run_command, say};
 
-use crate::bench::write_section;
+use crate::bench::{Table, write_section};
 
 /// Send random bytes to every parser and session, ten seconds each.
 #[derive(Args)]
@@ -66,14 +66,24 @@ struct GuidedRun {
     /// By default all.
     targets: Vec<String>,
     /// The time for each target.
-    #[arg(long, default_value_t = 600)]
+    #[arg(long, default_value_t = 120)]
     seconds: u32,
+    /// The targets whose parsers are new or changed: they get five times as long.
+    #[arg(long, value_delimiter = ',', value_name = "TARGETS")]
+    changed: Vec<String>,
     /// Targets that run at the same time.
     #[arg(long = "at-once", default_value_t = 1)]
     concurrency: usize,
     /// Write the result to its page in docs/engineering.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "targets")]
     write: bool,
+}
+
+impl GuidedRun {
+    fn seconds_for(&self, target: &str) -> u32 {
+        let is_changed = self.changed.iter().any(|name| name == target);
+        self.seconds.saturating_mul(if is_changed { 5 } else { 1 })
+    }
 }
 
 /// Runs targets with libFuzzer, in their order.
@@ -83,11 +93,20 @@ fn guided(mut wanted: GuidedRun) -> Result<()> {
         let names = listed.lines().filter_map(|line| line.split(' ').next());
         wanted.targets = names.map(str::to_owned).collect();
     }
+    for name in &wanted.changed {
+        ensure!(
+            wanted.targets.contains(name),
+            "--changed: {name} is no target of this run"
+        );
+    }
+
     run_command(build())?;
     let mut rows = String::from(HEAD);
+    let mut summary = Table::new(&["target", "seconds", "inputs"]);
     let mut found = Vec::new();
     for (name, outcome) in wanted.targets.iter().zip(guide_all(&wanted)?) {
         rows += &outcome.row(name);
+        summary.row(vec![name.clone(), outcome.seconds, outcome.executions]);
         if !outcome.is_clean {
             found.push(name.as_str());
         }
@@ -97,8 +116,7 @@ fn guided(mut wanted: GuidedRun) -> Result<()> {
         bail!("something was found with {}", found.join(", "));
     }
     if wanted.write {
-        let (seconds, names) = (wanted.seconds, wanted.targets.join(", "));
-        let text = format!("Guided runs of {seconds} seconds each found nothing in: {names}.");
+        let text = format!("No run found a fault.\n\n{}", summary.text());
         write_section("fuzz", &text)?;
     }
     Ok(())
@@ -159,7 +177,7 @@ fn guide_all(wanted: &GuidedRun) -> Result<Vec<GuidedRunResult>> {
             let Some(name) = wanted.targets.get(number) else {
                 return Ok(outcomes);
             };
-            outcomes.push((number, guide(name, wanted.seconds)?));
+            outcomes.push((number, guide(name, wanted.seconds_for(name))?));
         }
     };
     let mut outcomes = thread::scope(|scope| {
