@@ -24,6 +24,9 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(12);
 ///
 /// Linux refuses a layer that is inside another one. So if the sources are in `/var` or `/usr`, the
 /// layer for that folder is copied. So is `/etc/hosts`, which Docker mounts over an empty file.
+///
+/// Process IDs repeat in each enclosure, so each has its own shared memory: libfaketime leaves
+/// files there that are named after an ID, and can end a later process with the same one.
 const ENTER: &str = r#"
 layers=$1 own=$2
 shift 2
@@ -40,6 +43,7 @@ for folder in usr etc var; do
 done
 mkdir -p "$own/run"
 mount --bind "$own/run" /run
+mount -t tmpfs tmpfs /dev/shm
 "$@" || exit
 "#;
 
