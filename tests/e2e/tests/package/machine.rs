@@ -98,12 +98,13 @@ impl DebianMachine {
     }
 }
 
-/// Lines of a shell that wait until a program listens on this port, for ten seconds at most. They
+/// Lines of a shell that wait until a program listens on this port, and fail after a minute. They
 /// belong behind the lines that start it: what a shell has just put in the background ends with it.
 pub(crate) fn until_listening(port: u16) -> String {
     format!(
-        "\nfor try in $(seq 100); do
+        "\nfor try in $(seq 600); do
             ss --listening --tcp --numeric --no-header | grep -q ':{port} ' && break
+            [ $try != 600 ] || {{ echo 'nothing listens on port {port}' >&2; exit 1; }}
             sleep 0.1
         done\n"
     )
