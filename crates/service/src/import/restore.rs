@@ -7,10 +7,10 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
 use cassmail_store::directory::AddressEntry;
-use cassmail_store::encryption::{KeyId, MissingKeys};
+use cassmail_store::encryption::{KeyId, KeyState, Keyring, MissingKeys};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
-use cassmail_store::{BodyReader, ErrorKind, MailboxView, Store, StoreFuture};
+use cassmail_store::{BodyReader, ErrorKind, MailboxView, ReadScope, Store, StoreFuture};
 use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 
@@ -89,7 +89,7 @@ impl Importer {
             None => backup.open(account, saved[place].id),
         };
         let outcomes = self.restore_from(address, &saved, &open, request).await?;
-        if request.is_dry_run {
+        if request.is_dry_run && may_lack_keys(backup).await {
             try_keys(&outcomes, &open).await?;
         }
 
@@ -212,6 +212,15 @@ impl Importer {
             }
             copied => copied.map(|()| RestoreOutcome::Restored),
         }
+    }
+}
+
+/// False if this process has all keys that the backup has ever used, also the retired ones.
+async fn may_lack_keys(backup: &dyn Store) -> bool {
+    let keyring = Keyring::of(backup);
+    match KeyState::read(backup, ReadScope::Local).await {
+        Ok(state) => state.used.keys().any(|&id| !keyring.contains(id)),
+        Err(_) => true,
     }
 }
 
