@@ -36,7 +36,7 @@ pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
         // Incremental compilation pays here: each fault changes only a few lines.
         simulation.env("CARGO_INCREMENTAL", "1");
 
-        runner.run(Step::task(simulation).with_extra_time())?;
+        runner.run(Step::task(simulation).in_background())?;
     }
     Ok(())
 }

@@ -73,6 +73,12 @@ impl Step {
         self
     }
 
+    /// Gives a step of the lowest priority the time to wait until all others have ended.
+    pub(super) fn in_background(mut self) -> Self {
+        self.extra_time = Duration::from_hours(6);
+        self
+    }
+
     /// Sets the step's environment, and adds `description` to the step's name.
     pub(super) fn with(mut self, description: &str, configure: impl FnOnce(&mut Command)) -> Self {
         self.name = format!("{} ({description})", self.name);
