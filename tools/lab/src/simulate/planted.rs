@@ -10,8 +10,10 @@ use xtask::command::{command, output, root, say};
 use super::Build;
 use super::patch::Patch;
 
-/// The seeds within which each fault has to be found.
-const SEEDS: &str = "0..200";
+/// The seeds within which each fault has to be found. Each change of the product gives the seeds
+/// another course, so the range is far longer than the rarest fault needs. A run ends at the first
+/// finding.
+const SEEDS: &str = "0..2000";
 
 /// Tries the patches whose names begin with one of `names`; without names, all.
 pub(super) fn run(names: &[String], build: Build) -> Result<()> {
