@@ -200,7 +200,6 @@ impl From<AdministrationError> for Problem {
             }
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
-            | E::RestoredInPart { .. }
             | E::RemovalInCut(..)
             | E::MxLookupFailed(..)
             | E::LdapFailed(_)

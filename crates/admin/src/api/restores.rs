@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use axum::Json;
 use cassmail_store::directory::Scope;
+use cassmail_store::encryption::KeyId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -51,6 +52,10 @@ pub struct RestoreRequestInfo {
 pub struct BackupMessageInfo {
     pub message: MessageInfo,
     pub outcome: RestoreOutcomeInfo,
+    /// With the outcome `damaged`: the ID of a key that the message needs and the key file lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub missing_key: Option<KeyId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

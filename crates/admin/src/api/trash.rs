@@ -7,6 +7,7 @@ use axum::extract::Query;
 use cassmail_mail::{Address, Domain};
 use cassmail_store::Usage;
 use cassmail_store::directory::Scope;
+use cassmail_store::encryption::KeyId;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -169,6 +170,10 @@ pub struct TrashRestored {
     pub gone: Vec<String>,
     /// The IDs of messages that cannot be read.
     pub damaged: Vec<String>,
+    /// The IDs of messages whose keys are not in the key file, each with the ID of its key.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub missing_keys: BTreeMap<String, KeyId>,
     /// Whether the mailbox is full with the copies, so that it takes no new mail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fills_mailbox: bool,

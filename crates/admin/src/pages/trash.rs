@@ -168,6 +168,9 @@ async fn restore_form(user: PageUser, Path(address): Path<String>, list: ListQue
         "Mail programs will download " (count(preview.restored, "message")) ", "
         (size(preview.octets)) ", as new mail."
         @if preview.present > 0 { " In the mailbox already: " (preview.present) "." }
+        @if !preview.missing_keys.is_empty() {
+            " Encrypted with a missing key: " (preview.missing_keys.len()) "."
+        }
         @if preview.fills_mailbox { " " (FULL_MAILBOX) }
     };
 
@@ -194,6 +197,10 @@ async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
         (report.present, "In the mailbox already"),
         (report.gone.len() as u64, "No longer in the trash"),
         (report.damaged.len() as u64, "Damaged"),
+        (
+            report.missing_keys.len() as u64,
+            "Encrypted with a missing key",
+        ),
     ] {
         if number > 0 {
             sentences.push(format!("{label}: {number}."));

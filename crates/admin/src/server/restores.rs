@@ -21,7 +21,14 @@ impl From<BackupMessage> for BackupMessageInfo {
                 RestoreOutcome::Restored => RestoreOutcomeInfo::Restored,
                 RestoreOutcome::Present | RestoreOutcome::Repeated => RestoreOutcomeInfo::Present,
                 RestoreOutcome::RemovedAgain => RestoreOutcomeInfo::RemovedAgain,
-                RestoreOutcome::Damaged | RestoreOutcome::Gone => RestoreOutcomeInfo::Damaged,
+                // Older clients know no other outcome as a failure.
+                RestoreOutcome::Damaged | RestoreOutcome::Gone | RestoreOutcome::MissingKey(_) => {
+                    RestoreOutcomeInfo::Damaged
+                }
+            },
+            missing_key: match saved.outcome {
+                RestoreOutcome::MissingKey(id) => Some(id),
+                _ => None,
             },
         }
     }

@@ -154,6 +154,11 @@ impl From<TrashRestoreReport> for TrashRestored {
             present: report.present,
             gone: report.gone.iter().map(ToString::to_string).collect(),
             damaged: report.damaged.iter().map(ToString::to_string).collect(),
+            missing_keys: report
+                .missing_keys
+                .iter()
+                .map(|(id, key)| (id.to_string(), *key))
+                .collect(),
             fills_mailbox: report.fills_mailbox,
         }
     }

@@ -15,6 +15,10 @@ use super::confirm::{can_ask, is_confirmed};
 use super::output::{moment, prefixed, print_json, word};
 use crate::cli::EncryptionCommand;
 
+/// What to do about messages that a restore has left out for lack of their keys.
+pub(super) const MISSING_KEY_ADVICE: &str =
+    "add the keys to store.mail_key_file, run cassmail config reload, and restore again";
+
 /// Runs an `encryption` command.
 pub(crate) async fn run(client: &Client, command: EncryptionCommand) -> Outcome {
     match command {

@@ -14,6 +14,7 @@ use cassmail_server::print;
 
 use super::api::{all_domains, call};
 use super::confirm::{can_ask, confirm_removal};
+use super::encryption::MISSING_KEY_ADVICE;
 use super::mailbox::{PAGE_SIZE, PAGE_SIZE_WITH_HEADERS};
 use super::message::seconds;
 use super::output::{day, moment, only_if, prefixed};
@@ -203,8 +204,14 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
     for id in &report.damaged {
         print::remark(format!("message {id} is damaged"));
     }
+    for (id, key) in &report.missing_keys {
+        print::remark(format!("message {id} needs the key {key}"));
+    }
+    if !report.missing_keys.is_empty() {
+        print::remark(MISSING_KEY_ADVICE);
+    }
 
-    match report.gone.len() + report.damaged.len() {
+    match report.gone.len() + report.damaged.len() + report.missing_keys.len() {
         0 => Ok(()),
         number => Err(Failure::failed(anyhow!(
             "{} not restored",

@@ -345,16 +345,24 @@ fn a_lost_key_holds_back_no_other_mail_in_listings_exports_and_copies() {
 #[test]
 fn a_backup_is_restored_with_a_retired_key() {
     let mut clinic = Clinic::new();
+    clinic.lose_first_key();
     clinic.run("store backup ~/backup").done();
     let listing = clinic.run(&format!("mailbox list {BOB}"));
-    let id = listing.done().split('\t').next().unwrap();
-    clinic.run(&format!("mailbox remove {BOB} {id}")).done();
-    clinic.lose_first_key();
+    for line in listing.done().lines() {
+        let (id, _) = line.split_once('\t').unwrap();
+        clinic.run(&format!("mailbox remove {BOB} {id}")).done();
+    }
 
     let restore = format!("mailbox restore {BOB} --from ~/backup");
     let dry_run = format!("{restore} --dry-run");
-    clinic.assert_says(&clinic.run(&dry_run).stderr, "needs the key ID1");
-    clinic.assert_says(&clinic.run(&restore).stderr, "needs the key ID1");
+    let preview = clinic.run(&dry_run);
+    clinic.assert_says(&preview.stderr, "1 message would be restored");
+    let partial = clinic.run(&restore);
+    clinic.assert_says(&partial.stdout, "1 message restored");
+    for result in [preview, partial] {
+        assert_eq!(result.code, Some(1));
+        clinic.assert_says(&result.stderr, "needs the key ID1");
+    }
 
     clinic.write_keys(&["2", "1"]);
     clinic.run(&dry_run).done();

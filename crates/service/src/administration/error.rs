@@ -2,7 +2,6 @@
 
 use cassmail_dns::{DnsFailure, LookupError};
 use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
-use cassmail_store::encryption::MissingKeys;
 use cassmail_store::{ErrorKind, Reason, StoreError};
 
 use super::accounts::MAX_APP_PASSWORDS;
@@ -291,19 +290,6 @@ pub enum AdministrationError {
     /// The text of a vacation reply is empty, too long, or no text.
     #[error("expected a text of 1 to {0} bytes in UTF-8, without control characters")]
     BadVacationText(usize),
-    /// A restore has left out the messages whose keys are missing, and has copied the others.
-    #[error(
-        "{left_out} of {wanted} messages cannot be restored, since {keys}; complete \
-         store.mail_key_file, run cassmail config reload, and restore again"
-    )]
-    RestoredInPart {
-        /// The number of messages without their key.
-        left_out: usize,
-        /// The number of messages that were to be restored.
-        wanted: usize,
-        /// The keys that are missing.
-        keys: MissingKeys,
-    },
     /// The system gave no random number.
     #[error("failed to generate a password: {0}")]
     Randomness(#[from] getrandom::Error),

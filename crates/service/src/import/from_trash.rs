@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cassmail_mail::{Address, MessageId, UnixTime};
 use cassmail_store::Usage;
+use cassmail_store::encryption::KeyId;
 use cassmail_store::trash::trash_pages;
 use futures_util::TryStreamExt as _;
 
@@ -35,6 +36,8 @@ pub struct TrashRestoreReport {
     pub gone: Vec<MessageId>,
     /// Messages that cannot be read.
     pub damaged: Vec<MessageId>,
+    /// Messages whose keys are not in the key file.
+    pub missing_keys: Vec<(MessageId, KeyId)>,
     /// Whether the mailbox is full with the copies.
     pub fills_mailbox: bool,
 }
@@ -74,7 +77,7 @@ impl Importer {
             ..RestoreRequest::default()
         };
         let outcomes = self
-            .restore_from(address, &messages, &open, &request)
+            .restore_from(address, store, &messages, &open, &request)
             .await?;
 
         let mut report = TrashRestoreReport::default();
@@ -87,6 +90,7 @@ impl Importer {
                 RestoreOutcome::Present => report.present += 1,
                 RestoreOutcome::Gone => report.gone.push(message.id),
                 RestoreOutcome::Damaged => report.damaged.push(message.id),
+                RestoreOutcome::MissingKey(key) => report.missing_keys.push((message.id, key)),
                 RestoreOutcome::Repeated | RestoreOutcome::RemovedAgain => {}
             }
         }

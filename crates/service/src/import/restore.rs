@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
 use cassmail_store::directory::AddressEntry;
-use cassmail_store::encryption::{KeyId, KeyState, Keyring, MissingKeys};
+use cassmail_store::encryption::{KeyId, KeyState, Keyring};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
 use cassmail_store::{BodyReader, ErrorKind, MailboxView, ReadScope, Store, StoreFuture};
@@ -58,6 +58,8 @@ pub enum RestoreOutcome {
     RemovedAgain,
     /// The backup cannot read it.
     Damaged,
+    /// The message needs this key, which is not in the key file.
+    MissingKey(KeyId),
     /// It was deleted from the source meanwhile.
     Gone,
     /// The source has an earlier copy of it, which decides.
@@ -88,10 +90,9 @@ impl Importer {
             Some(&key) => backup.open_trashed(account, key),
             None => backup.open(account, saved[place].id),
         };
-        let outcomes = self.restore_from(address, &saved, &open, request).await?;
-        if request.is_dry_run && may_lack_keys(backup).await {
-            try_keys(&outcomes, &open).await?;
-        }
+        let outcomes = self
+            .restore_from(address, backup, &saved, &open, request)
+            .await?;
 
         let message = |(entry, outcome)| BackupMessage {
             summary: MessageSummary::of(entry),
@@ -100,10 +101,11 @@ impl Importer {
         Ok(saved.iter().zip(outcomes).map(message).collect())
     }
 
-    /// Restores those of these messages that the mailbox does not have. `open` takes their places.
+    /// Restores the `saved` messages of `source` that the mailbox lacks. `open` takes their places.
     pub(super) async fn restore_from<'a>(
         &self,
         address: &Address,
+        source: &dyn Store,
         saved: &[MaildropEntry],
         open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
         request: &RestoreRequest,
@@ -127,35 +129,46 @@ impl Importer {
             if !seen.insert(unique_id.clone()) {
                 outcome = RestoreOutcome::Repeated;
             }
-            if outcome == RestoreOutcome::Restored && !request.is_dry_run {
+            if outcome == RestoreOutcome::Restored {
                 missing.push((place, unique_id));
             }
             outcomes.push(outcome);
         }
+
+        // A dry run opens messages only to learn which of them lack their keys.
+        if request.is_dry_run && !may_lack_keys(source).await {
+            missing.clear();
+        }
+
         let now = self.administration.clock.wall().as_micros();
-        let mut missing_keys = Vec::new();
         for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
             let mut copies = Vec::new();
             for (place, unique_id) in group {
                 // Each has a time of its own, so that they keep their order.
                 let received_at = UnixTime::from_micros(now + *place as u64);
-                let saved = (open(*place), &saved[*place]);
-                copies.push(self.copy(saved, address, unique_id.clone(), received_at));
+                copies.push(async move {
+                    let mut body = open(*place).await?;
+                    if request.is_dry_run {
+                        body.next().await?;
+                        return Ok(());
+                    }
+                    self.copy(
+                        body,
+                        &saved[*place],
+                        address,
+                        unique_id.clone(),
+                        received_at,
+                    )
+                    .await
+                });
             }
-            for ((place, _), outcome) in group.iter().zip(join_all(copies).await) {
-                if let Err(AdministrationError::Store(error)) = &outcome
-                    && let Some(id) = error.missing_key()
-                {
-                    missing_keys.push(id);
-                    continue;
-                }
-                outcomes[*place] = outcome?;
+            for ((place, _), copied) in group.iter().zip(join_all(copies).await) {
+                outcomes[*place] = outcome_of(copied)?;
             }
         }
+
         let (_, entries) = self.administration.contents(address).await?;
         self.record_imported(address, &entries).await?;
-
-        require_keys(missing_keys, missing.len())?;
         Ok(outcomes)
     }
 
@@ -188,71 +201,41 @@ impl Importer {
 
     async fn copy(
         &self,
-        (open, entry): (StoreFuture<'_, Box<dyn BodyReader>>, &MaildropEntry),
+        mut body: Box<dyn BodyReader>,
+        entry: &MaildropEntry,
         address: &Address,
         unique_id: Uidl,
         received_at: UnixTime,
-    ) -> AdminResult<RestoreOutcome> {
-        let copied: AdminResult<()> = async {
-            let mut body = open.await?;
-            let mut message = self.message(address, unique_id, received_at).await?;
-            message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
-            while let Some(piece) = body.next().await? {
-                message.write(piece).await?;
-            }
-            self.commit(message).await
+    ) -> AdminResult<()> {
+        let mut message = self.message(address, unique_id, received_at).await?;
+        message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
+        while let Some(piece) = body.next().await? {
+            message.write(piece).await?;
         }
-        .await;
-        match copied {
-            Err(AdministrationError::Store(error)) if error.kind() == ErrorKind::Corrupt => {
-                Ok(RestoreOutcome::Damaged)
-            }
-            Err(AdministrationError::Store(error)) if error.kind() == ErrorKind::Missing => {
-                Ok(RestoreOutcome::Gone)
-            }
-            copied => copied.map(|()| RestoreOutcome::Restored),
-        }
+        self.commit(message).await
     }
 }
 
-/// False if this process has all keys that the backup has ever used, also the retired ones.
-async fn may_lack_keys(backup: &dyn Store) -> bool {
-    let keyring = Keyring::of(backup);
-    match KeyState::read(backup, ReadScope::Local).await {
+/// Turns the errors that concern only one message into its outcome. All others end the restore.
+fn outcome_of(copied: AdminResult<()>) -> AdminResult<RestoreOutcome> {
+    let Err(AdministrationError::Store(error)) = copied else {
+        return copied.map(|()| RestoreOutcome::Restored);
+    };
+    match (error.missing_key(), error.kind()) {
+        (Some(id), _) => Ok(RestoreOutcome::MissingKey(id)),
+        (_, ErrorKind::Corrupt) => Ok(RestoreOutcome::Damaged),
+        (_, ErrorKind::Missing) => Ok(RestoreOutcome::Gone),
+        _ => Err(AdministrationError::Store(error)),
+    }
+}
+
+/// False if this process has all keys that the store has ever used, also the retired ones.
+async fn may_lack_keys(store: &dyn Store) -> bool {
+    let keyring = Keyring::of(store);
+    match KeyState::read(store, ReadScope::Local).await {
         Ok(state) => state.used.keys().any(|&id| !keyring.contains(id)),
         Err(_) => true,
     }
-}
-
-/// Fails as the real run would, if a message that a dry run has selected lacks its key.
-async fn try_keys<'a>(
-    outcomes: &[RestoreOutcome],
-    open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
-) -> AdminResult<()> {
-    let places: Vec<_> = (0..outcomes.len())
-        .filter(|&place| outcomes[place] == RestoreOutcome::Restored)
-        .collect();
-
-    let mut missing_keys = Vec::new();
-    for &place in &places {
-        let first_piece = async { open(place).await?.next().await };
-        if let Err(error) = first_piece.await {
-            missing_keys.extend(error.missing_key());
-        }
-    }
-    require_keys(missing_keys, places.len())
-}
-
-/// Fails unless all `wanted` messages have their keys. `missing_keys` has an ID for each other one.
-fn require_keys(missing_keys: Vec<KeyId>, wanted: usize) -> AdminResult<()> {
-    if missing_keys.is_empty() {
-        return Ok(());
-    }
-    Err(AdministrationError::RestoredInPart {
-        left_out: missing_keys.len(),
-        wanted,
-        keys: MissingKeys(missing_keys.into_iter().collect()),
-    })
 }
 
 /// The entries with these IDs; without any, all.

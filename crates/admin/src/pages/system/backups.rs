@@ -1,5 +1,7 @@
 //! Backs up the embedded store, and restores messages from such a backup.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::extract::Path;
 use maud::html;
@@ -84,20 +86,17 @@ pub(super) async fn restore(Path(address): Path<String>, sent: Submission) -> Ou
             .filter(move |one: &&BackupMessageInfo| one.outcome == outcome)
     };
     let missing = with(RestoreOutcomeInfo::Restored).count();
-    let damaged = match with(RestoreOutcomeInfo::Damaged).count() {
-        0 => String::new(),
-        damaged => format!(" Damaged in the backup: {}.", count(damaged, "message")),
-    };
+    let unreadable = describe_unreadable(with(RestoreOutcomeInfo::Damaged));
     let messages = count(missing, "message");
     if !request.dry_run {
         return go_to(
             mailbox_path(&address),
-            format!("Restored {messages}.{damaged}"),
+            format!("Restored {messages}.{unreadable}"),
         );
     } else if missing == 0 {
         return go_to(
             mailbox_path(&address),
-            format!("The backup has nothing to restore.{damaged}"),
+            format!("The backup has nothing to restore.{unreadable}"),
         );
     }
     let mut table = Table::new(
@@ -113,10 +112,27 @@ pub(super) async fn restore(Path(address): Path<String>, sent: Submission) -> Ou
         .text(caution("Mail programs will download them as new mail."));
     restore_page(&address)
         .state(format!(
-            "The mailbox lacks {messages} of the backup.{damaged}"
+            "The mailbox lacks {messages} of the backup.{unreadable}"
         ))
         .show(html! {
             (form.submit(&format!("Restore {messages}"), &mailbox_path(&address)))
             (section("The newest of them", Ok(html! { (table) })))
         })
+}
+
+/// A sentence for each reason why these messages cannot be read, each with a space before it.
+fn describe_unreadable<'a>(messages: impl Iterator<Item = &'a BackupMessageInfo>) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for message in messages {
+        *counts.entry(message.missing_key).or_default() += 1;
+    }
+
+    let sentence = |(missing_key, number)| {
+        let messages = count(number, "message");
+        match missing_key {
+            Some(id) => format!(" Encrypted with the missing key {id}: {messages}."),
+            None => format!(" Damaged in the backup: {messages}."),
+        }
+    };
+    counts.into_iter().map(sentence).collect()
 }

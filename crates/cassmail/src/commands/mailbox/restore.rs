@@ -11,6 +11,7 @@ use cassmail_server::print::{self, messages};
 use super::listing::show_as_line;
 use crate::cli::{RestoreArgs, StoreName};
 use crate::commands::api::refused;
+use crate::commands::encryption::MISSING_KEY_ADVICE;
 
 /// Runs `mailbox restore`. The server reads the backup, since both belong to the same user.
 pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
@@ -51,16 +52,21 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
             messages(number)
         ));
     }
-    for damaged in with(RestoreOutcomeInfo::Damaged) {
-        print::remark(format!(
-            "message {} is damaged in this backup",
-            damaged.message.id
-        ));
+
+    let mut advice = "try an older backup";
+    for unreadable in with(RestoreOutcomeInfo::Damaged) {
+        let id = &unreadable.message.id;
+        if let Some(key) = unreadable.missing_key {
+            print::remark(format!("message {id} needs the key {key}"));
+            advice = MISSING_KEY_ADVICE;
+        } else {
+            print::remark(format!("message {id} is damaged in this backup"));
+        }
     }
     match with(RestoreOutcomeInfo::Damaged).count() {
         0 => Ok(()),
         number => Err(Failure::failed(anyhow!(
-            "{} not restored; try an older backup",
+            "{} not restored; {advice}",
             messages(number)
         ))),
     }

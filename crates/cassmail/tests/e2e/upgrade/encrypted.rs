@@ -52,11 +52,14 @@ pub(crate) fn rotate_and_lose_a_key(
     session.quit().unwrap();
 
     let restore = ["trash", "restore", ACCOUNT, "--since", "1h"];
-    let error = server.command(&restore, "").stderr;
-    assert!(
-        error.contains("1 of 2") && error.contains(&ids[0]),
-        "{error}"
-    );
+    let dry_run = [&restore[..], &["--dry-run"]].concat();
+    for command in [&dry_run[..], &restore] {
+        let error = server.command(command, "").stderr;
+        assert!(
+            error.contains("1 message not restored") && error.contains(&ids[0]),
+            "{error}"
+        );
+    }
     assert_eq!(
         log_in(server).sizes().unwrap().len(),
         3,
