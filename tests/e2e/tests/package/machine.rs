@@ -1,7 +1,7 @@
 //! A Debian machine for a test: folders over the system's own, in which dpkg can install what it
 //! likes, and a network in which all ports are free.
 
-use std::fs;
+use std::fs::{self, File};
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -118,14 +118,29 @@ pub(crate) fn sendmail_package() -> PathBuf {
 
 /// The package with the program under test, which the first test builds.
 pub(crate) fn package() -> &'static Path {
-    static PACKAGE: OnceLock<PathBuf> = OnceLock::new();
-    PACKAGE.get_or_init(|| {
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("package");
+    static PACKAGE: OnceLock<(PathBuf, File)> = OnceLock::new();
+    let (package, _lock) = PACKAGE.get_or_init(|| {
+        let (folder, lock) = lock_build_folder();
         let mut build = Command::new(settings::xtask());
         build.args(["package", "--quick", "--program"]);
         build.arg(settings::binary()).arg("--to").arg(&folder);
         let built = run(&mut build, b"", BUILD_TIMEOUT).assert_success();
         let said = String::from_utf8(built.stdout).expect("text");
-        PathBuf::from(said.lines().last().expect("it names the file"))
-    })
+        (said.lines().last().expect("it names the file").into(), lock)
+    });
+    package
+}
+
+/// A folder that no other run of these tests uses while the file is open. CI has two at once.
+fn lock_build_folder() -> (PathBuf, File) {
+    const MAX_RUNS: usize = 16;
+
+    for number in 0..MAX_RUNS {
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("package-{number}"));
+        let lock = File::create(folder.with_extension("lock")).expect("a temporary folder");
+        if lock.try_lock().is_ok() {
+            return (folder, lock);
+        }
+    }
+    panic!("these tests run {MAX_RUNS} times already");
 }
