@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Result, bail, ensure};
 use xtask::command::{command, output, root, say};
@@ -25,7 +26,7 @@ pub(super) fn run(names: &[String], build: Build) -> Result<()> {
     let mut missed = Vec::new();
     for patch in &patches {
         copy_sources(&tree, &patch.changed_files(&root())?)?;
-        let mut program = build.program_of(&tree)?;
+        let mut program = compile(&tree, build)?;
         let printed = program.args(["--seeds", SEEDS, "--first"]).output()?.stdout;
         let printed = String::from_utf8_lossy(&printed);
         match printed.lines().find(|line| line.starts_with("seed ")) {
@@ -44,6 +45,16 @@ pub(super) fn run(names: &[String], build: Build) -> Result<()> {
         bail!("the seeds {SEEDS} do not find {}", missed.join(", "));
     }
     Ok(())
+}
+
+/// Compiles the simulation in `tree`. A build that was interrupted can leave an incremental cache
+/// with which later ones fail to link, so a failed build is repeated from nothing.
+fn compile(tree: &Path, build: Build) -> Result<Command> {
+    build.program_of(tree).or_else(|_| {
+        say("the build has failed; trying again without its cache");
+        fs::remove_dir_all(tree.join("target"))?;
+        build.program_of(tree)
+    })
 }
 
 /// Copies the sources to `tree`, with `changes`. Files that are equal there keep their times, so
