@@ -10,7 +10,9 @@ use cassmail_store::directory::AddressEntry;
 use cassmail_store::encryption::{KeyId, KeyState, Keyring};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
-use cassmail_store::{BodyReader, ErrorKind, MailboxView, ReadScope, Store, StoreFuture};
+use cassmail_store::{
+    BodyReader, ErrorKind, MailboxView, ReadScope, Store, StoreError, StoreFuture,
+};
 use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 
@@ -62,8 +64,15 @@ pub enum RestoreOutcome {
     MissingKey(KeyId),
     /// It was deleted from the source meanwhile.
     Gone,
-    /// The source has an earlier copy of it, which decides.
+    /// The source has another copy of the message, whose outcome counts.
     Repeated,
+}
+
+/// A message that the mailbox lacks.
+struct WantedMessage {
+    unique_id: Uidl,
+    /// The places of the message and of its copies in the source, oldest first.
+    places: Vec<usize>,
 }
 
 impl Importer {
@@ -121,49 +130,33 @@ impl Importer {
                 .chain(saved)
                 .filter_map(|entry| digest(account, entry)),
         );
+
         let listed: HashSet<_> = entries.iter().map(MaildropEntry::uidl).collect();
-        let (mut outcomes, mut missing, mut seen) = (Vec::new(), Vec::new(), HashSet::new());
-        for (place, entry) in saved.iter().enumerate() {
-            let (mut outcome, unique_id) = decide(entry, &listed, &imported, request.again);
-            // A message and its earlier copies all lead to the same unique ID.
-            if !seen.insert(unique_id.clone()) {
-                outcome = RestoreOutcome::Repeated;
+        let (mut outcomes, wanted) = plan(saved, &listed, &imported, request.again);
+
+        // Each message has a time of its own, so that they keep their order.
+        let now = self.administration.clock.wall().as_micros();
+        let restore_copy = |place: usize, unique_id: Uidl| async move {
+            if request.is_dry_run {
+                return try_reading(open(place)).await;
             }
-            if outcome == RestoreOutcome::Restored {
-                missing.push((place, unique_id));
-            }
-            outcomes.push(outcome);
-        }
+            let received_at = UnixTime::from_micros(now + place as u64);
+            self.restore_message(open(place), &saved[place], address, unique_id, received_at)
+                .await
+        };
 
         // A dry run opens messages only to learn which of them lack their keys.
-        if request.is_dry_run && !may_lack_keys(source).await {
-            missing.clear();
-        }
-
-        let now = self.administration.clock.wall().as_micros();
-        for group in missing.chunks(MAX_CONCURRENT_COMMITS) {
-            let mut copies = Vec::new();
-            for (place, unique_id) in group {
-                // Each has a time of its own, so that they keep their order.
-                let received_at = UnixTime::from_micros(now + *place as u64);
-                copies.push(async move {
-                    let mut body = open(*place).await?;
-                    if request.is_dry_run {
-                        body.next().await?;
-                        return Ok(());
-                    }
-                    self.copy(
-                        body,
-                        &saved[*place],
-                        address,
-                        unique_id.clone(),
-                        received_at,
-                    )
-                    .await
-                });
-            }
-            for ((place, _), copied) in group.iter().zip(join_all(copies).await) {
-                outcomes[*place] = outcome_of(copied)?;
+        if !request.is_dry_run || may_lack_keys(source).await {
+            for group in wanted.chunks(MAX_CONCURRENT_COMMITS) {
+                let mut restores = Vec::new();
+                for message in group {
+                    restores.push(message.restore_any_copy(&restore_copy));
+                }
+                for (message, result) in group.iter().zip(join_all(restores).await) {
+                    let (place, outcome) = result?;
+                    outcomes[message.places[0]] = RestoreOutcome::Repeated;
+                    outcomes[place] = outcome;
+                }
             }
         }
 
@@ -199,33 +192,97 @@ impl Importer {
         }
     }
 
-    async fn copy(
+    async fn restore_message(
         &self,
-        mut body: Box<dyn BodyReader>,
+        open: StoreFuture<'_, Box<dyn BodyReader>>,
         entry: &MaildropEntry,
         address: &Address,
         unique_id: Uidl,
         received_at: UnixTime,
-    ) -> AdminResult<()> {
+    ) -> AdminResult<RestoreOutcome> {
+        let mut body = match open.await {
+            Ok(body) => body,
+            Err(error) => return outcome_of(error),
+        };
         let mut message = self.message(address, unique_id, received_at).await?;
         message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
-        while let Some(piece) = body.next().await? {
-            message.write(piece).await?;
+
+        loop {
+            match body.next().await {
+                Ok(Some(piece)) => message.write(piece).await?,
+                Ok(None) => break,
+                Err(error) => return outcome_of(error),
+            }
         }
-        self.commit(message).await
+
+        self.commit(message).await?;
+        Ok(RestoreOutcome::Restored)
     }
 }
 
-/// Turns the errors that concern only one message into its outcome. All others end the restore.
-fn outcome_of(copied: AdminResult<()>) -> AdminResult<RestoreOutcome> {
-    let Err(AdministrationError::Store(error)) = copied else {
-        return copied.map(|()| RestoreOutcome::Restored);
-    };
+impl WantedMessage {
+    /// Tries the copies until one can be read, and returns its place and outcome. If none can be
+    /// read, the outcome of the first one counts.
+    async fn restore_any_copy<F: Future<Output = AdminResult<RestoreOutcome>>>(
+        &self,
+        restore_copy: &impl Fn(usize, Uidl) -> F,
+    ) -> AdminResult<(usize, RestoreOutcome)> {
+        let mut first_failure = None;
+        for &place in &self.places {
+            let outcome = restore_copy(place, self.unique_id.clone()).await?;
+            if outcome == RestoreOutcome::Restored {
+                return Ok((place, outcome));
+            }
+            first_failure.get_or_insert((place, outcome));
+        }
+        Ok(first_failure.expect("a wanted message has a place"))
+    }
+}
+
+/// Decides which messages to restore. The outcomes assume that every message can be read.
+fn plan(
+    saved: &[MaildropEntry],
+    listed: &HashSet<Uidl>,
+    imported: &ImportedMessages,
+    again: bool,
+) -> (Vec<RestoreOutcome>, Vec<WantedMessage>) {
+    let mut outcomes = Vec::new();
+    // A message and its copies all lead to the same unique ID.
+    let mut places_by_id = HashMap::<Uidl, Vec<usize>>::new();
+    for (place, entry) in saved.iter().enumerate() {
+        let (outcome, unique_id) = decide(entry, listed, imported, again);
+        let places = places_by_id.entry(unique_id).or_default();
+        places.push(place);
+        outcomes.push(match places.len() {
+            1 => outcome,
+            _ => RestoreOutcome::Repeated,
+        });
+    }
+
+    let mut wanted: Vec<_> = places_by_id
+        .into_iter()
+        .filter(|(_, places)| outcomes[places[0]] == RestoreOutcome::Restored)
+        .map(|(unique_id, places)| WantedMessage { unique_id, places })
+        .collect();
+    wanted.sort_by_key(|message| message.places[0]);
+    (outcomes, wanted)
+}
+
+/// The outcome in a dry run: only the first piece of the message is read.
+async fn try_reading(open: StoreFuture<'_, Box<dyn BodyReader>>) -> AdminResult<RestoreOutcome> {
+    match async { open.await?.next().await }.await {
+        Ok(_) => Ok(RestoreOutcome::Restored),
+        Err(error) => outcome_of(error),
+    }
+}
+
+/// Turns a read error that concerns only one message into its outcome. Others end the restore.
+fn outcome_of(error: StoreError) -> AdminResult<RestoreOutcome> {
     match (error.missing_key(), error.kind()) {
         (Some(id), _) => Ok(RestoreOutcome::MissingKey(id)),
         (_, ErrorKind::Corrupt) => Ok(RestoreOutcome::Damaged),
         (_, ErrorKind::Missing) => Ok(RestoreOutcome::Gone),
-        _ => Err(AdministrationError::Store(error)),
+        _ => Err(error.into()),
     }
 }
 

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
 use cassmail_service::administration::mail::TrashOwner;
-use cassmail_service::{Importer, MaildropLock, TrashRestore, TrashRestoreReport};
+use cassmail_service::{
+    AdministrationError, Importer, MaildropLock, TrashRestore, TrashRestoreReport,
+};
+use cassmail_store::encryption::KeyId;
 use cassmail_store::trash::Purge;
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use jiff::SignedDuration;
@@ -15,6 +18,7 @@ use crate::node::{PASSWORD, TestNode, address, let_others_work};
 
 const BOB: &str = "bob@here.example";
 const DAY: Duration = Duration::from_hours(24);
+const MISSING_KEY: ErrorKind = ErrorKind::Unavailable(Reason::MissingKey(KeyId([7; 4])));
 
 /// Bob has one message, and the trash keeps mail for 14 days.
 async fn with_trash() -> (TestNode, Script) {
@@ -65,6 +69,45 @@ async fn a_message_that_is_restored_and_removed_again_and_again_comes_once_each_
             assert_eq!(node.maildrop(BOB).await, original);
         }
     }
+}
+
+#[tokio::test]
+async fn an_unreadable_message_is_restored_from_its_copy_in_the_trash() {
+    for error in [MISSING_KEY, ErrorKind::Corrupt] {
+        let (node, script) = with_trash().await;
+        let original = node.maildrop(BOB).await;
+        assert!(remove_first(&node).await);
+        restore(&node).await;
+        assert!(remove_first(&node).await);
+
+        script.fail(At::Every(Verb::OpenTrashed), InjectedFault::Before(error));
+        let report = restore(&node).await;
+        assert_eq!(report.damaged.len() + report.missing_keys.len(), 1);
+
+        script.restart();
+        script.fail(At::Nth(Verb::OpenTrashed, 1), InjectedFault::Before(error));
+        let report = restore(&node).await;
+
+        assert_eq!(report.restored, 1);
+        assert!(report.damaged.is_empty() && report.missing_keys.is_empty());
+        assert_eq!(node.maildrop(BOB).await, original);
+    }
+}
+
+#[tokio::test]
+async fn a_restore_ends_with_an_error_if_the_key_for_new_mail_is_missing() {
+    let (node, script) = with_trash().await;
+    assert!(remove_first(&node).await);
+
+    script.fail(At::Every(Verb::Begin), InjectedFault::Before(MISSING_KEY));
+    let importer = Importer::new(node.administration.clone(), node.retention_worker.clone());
+    let result = importer
+        .restore_trash(&address(BOB), &TrashRestore::default())
+        .await;
+
+    assert!(
+        matches!(result, Err(AdministrationError::Store(error)) if error.kind() == MISSING_KEY)
+    );
 }
 
 #[tokio::test]
