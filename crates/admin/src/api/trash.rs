@@ -168,7 +168,7 @@ pub struct TrashRestored {
     pub present: u64,
     /// The IDs of messages whose text is no longer in the trash.
     pub gone: Vec<String>,
-    /// The IDs of messages that cannot be read.
+    /// The IDs of messages that cannot be read, including those in `missing_keys`.
     pub damaged: Vec<String>,
     /// The IDs of messages whose keys are not in the key file, each with the ID of its key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -177,6 +177,14 @@ pub struct TrashRestored {
     /// Whether the mailbox is full with the copies, so that it takes no new mail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fills_mailbox: bool,
+}
+
+impl TrashRestored {
+    /// The IDs of messages that cannot be read although no key is missing.
+    pub fn corrupt_ids(&self) -> impl Iterator<Item = &String> {
+        let ids = self.damaged.iter();
+        ids.filter(|id| !self.missing_keys.contains_key(*id))
+    }
 }
 
 /// Which messages of a trash.

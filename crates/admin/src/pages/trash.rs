@@ -196,7 +196,7 @@ async fn restore(Path(address): Path<String>, sent: Submission) -> Outcome {
     for (number, label) in [
         (report.present, "In the mailbox already"),
         (report.gone.len() as u64, "No longer in the trash"),
-        (report.damaged.len() as u64, "Damaged"),
+        (report.corrupt_ids().count() as u64, "Damaged"),
         (
             report.missing_keys.len() as u64,
             "Encrypted with a missing key",

@@ -148,12 +148,16 @@ fn dry_run<'a>(ids: impl Iterator<Item = &'a str>, since: Option<u64>) -> ApiRes
 
 impl From<TrashRestoreReport> for TrashRestored {
     fn from(report: TrashRestoreReport) -> Self {
+        // Older clients treat a restore as complete unless `gone` or `damaged` has an ID.
+        let without_key = report.missing_keys.iter().map(|(id, _)| id);
+        let unreadable = report.damaged.iter().chain(without_key);
+
         Self {
             restored: report.restored,
             octets: report.octets,
             present: report.present,
             gone: report.gone.iter().map(ToString::to_string).collect(),
-            damaged: report.damaged.iter().map(ToString::to_string).collect(),
+            damaged: unreadable.map(ToString::to_string).collect(),
             missing_keys: report
                 .missing_keys
                 .iter()
@@ -227,5 +231,25 @@ fn read_filter(filter: &TrashFilter) -> ApiResult<Purge<'static>> {
         (None, Some(time)) => Ok(Purge::RemovedBefore(UnixTime::from_secs(time))),
         (Some(id), None) => Ok(Purge::Message(field("id", id)?)),
         (Some(_), Some(_)) => Err(Problem::invalid("id", "expected either this or before")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::{MessageId, UnixTime};
+    use cassmail_store::encryption::KeyId;
+
+    use super::*;
+
+    #[test]
+    fn a_message_without_its_key_is_a_failure_also_for_older_clients() {
+        let id = MessageId::of_origin(UnixTime::from_micros(0), &[]);
+        let restored = TrashRestored::from(TrashRestoreReport {
+            missing_keys: vec![(id, KeyId([7; 4]))],
+            ..TrashRestoreReport::default()
+        });
+
+        assert_eq!(restored.damaged, [id.to_string()]);
+        assert_eq!(restored.corrupt_ids().count(), 0);
     }
 }

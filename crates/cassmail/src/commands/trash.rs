@@ -201,7 +201,7 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
     for id in &report.gone {
         print::remark(format!("message {id} is no longer in the trash"));
     }
-    for id in &report.damaged {
+    for id in report.corrupt_ids() {
         print::remark(format!("message {id} is damaged"));
     }
     for (id, key) in &report.missing_keys {
@@ -211,7 +211,7 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
         print::remark(MISSING_KEY_ADVICE);
     }
 
-    match report.gone.len() + report.damaged.len() + report.missing_keys.len() {
+    match report.gone.len() + report.damaged.len() {
         0 => Ok(()),
         number => Err(Failure::failed(anyhow!(
             "{} not restored",
