@@ -129,7 +129,8 @@ fn confirm_retirement(info: &EncryptionInfo, key: &MailKeyInfo, yes: bool) -> Ou
         )));
     }
     confirm(
-        "Once the key is removed, its mail cannot be read. Retire it?",
+        "Once the key is removed, its mail cannot be read, and some mail programs stop fetching \
+         at such a message. Retire the key?",
         yes,
     )
 }
