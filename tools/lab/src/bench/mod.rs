@@ -46,7 +46,8 @@ use clap::{Args, Subcommand};
 use hostile::Exempt;
 use options::Options;
 pub(crate) use report::{
-    Table, replace_section, split_at_section, write_section, write_section_of,
+    Table, current_commit, read_section, replace_section, split_at_section, write_section,
+    write_section_of,
 };
 
 /// Run a benchmark or a long crash test.

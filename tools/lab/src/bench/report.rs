@@ -112,6 +112,16 @@ pub(super) fn write_json(path: &Path, figures: &Value) -> Result<()> {
     Ok(())
 }
 
+/// The text that [`write_section`] replaces.
+pub(crate) fn read_section(name: &str) -> Result<String> {
+    let document = document_of(name);
+    let page = fs::read_to_string(root().join(document))
+        .with_context(|| format!("cannot read {document}"))?;
+    let [_, section, _] = split_at_section(&page, name)
+        .with_context(|| format!("{document} has no place for the figures of {name}"))?;
+    Ok(section.to_owned())
+}
+
 /// Replaces a section of docs/engineering/benchmarks.md, or of durability-tests.md for a proof.
 pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
     write_section_of(document_of(name), name, text)
@@ -133,9 +143,14 @@ pub(crate) fn write_section_of(document: &str, name: &str, text: &str) -> Result
 /// The sentence that says which program the figures describe.
 fn provenance() -> Result<String> {
     let date = output(command("date", &["--utc", "+%F"]))?;
-    let commit = output(command("git", &["rev-parse", "--short=8", "HEAD"]))?;
-    let (date, commit, version) = (date.trim(), commit.trim(), env!("CARGO_PKG_VERSION"));
+    let (date, commit, version) = (date.trim(), current_commit()?, env!("CARGO_PKG_VERSION"));
     Ok(format!("Version {version}, commit {commit}, {date}."))
+}
+
+/// The commit of the checkout, as the documents name it.
+pub(crate) fn current_commit() -> Result<String> {
+    let commit = output(command("git", &["rev-parse", "--short=8", "HEAD"]))?;
+    Ok(commit.trim().to_owned())
 }
 
 /// The document with `text` between the marks of `name`; none without the marks.
