@@ -20,7 +20,7 @@ pub(super) struct Options {
     #[arg(long, global = true, value_name = "FILE")]
     pub(super) json: Option<PathBuf>,
     /// Write the main figures to their page in docs/engineering.
-    #[arg(long, global = true, conflicts_with_all = ["quick", "store", "beside"])]
+    #[arg(long, global = true, conflicts_with_all = ["quick", "store", "beside", "peers"])]
     pub(super) write: bool,
     /// The store of cassmail; any other than embedded is for trying a benchmark.
     #[arg(long, global = true, default_value = "embedded")]

@@ -129,10 +129,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     let next = benchmark.receiver.port();
     let relaying = RelayInstallation::create(&place, "relaying", next, &certificate, options)?;
     let server = relaying.cassmail.start_first()?;
-    let peer = options
-        .peers
-        .then(|| Peer::relay(&place, next, &certificate));
-    let peer = peer.flatten();
+    let peer = Peer::relay(options, &place, next, &certificate)?;
     let version = peer.as_ref().map(|peer| peer.version.clone());
     let (cassmail, postfix) = benchmark.relay_all(&relaying.relay(&server), peer.as_ref())?;
     drop(peer);

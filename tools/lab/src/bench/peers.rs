@@ -9,6 +9,7 @@ use xtask::setup::{is_there, run_apt};
 
 use super::certificate::Certificate;
 use super::generator::{MeasuredPort, Target};
+use super::options::Options;
 use super::place::Place;
 use super::{dovecot, postfix};
 
@@ -32,18 +33,24 @@ impl Peers {
     /// Starts them with these addresses, or prints why the comparisons are left out. With a
     /// certificate, SMTP offers STARTTLS, and POP3 has TLS from the first byte.
     pub(super) fn start(
+        options: &Options,
         place: &Place,
         users: &[String],
         certificate: Option<&Certificate>,
-    ) -> Option<Self> {
-        if_possible("comparisons with Postfix and Dovecot", &PROGRAMS, || {
-            let mail = place.folder("mail")?;
-            Ok(Self {
-                postfix: postfix::start(place, &mail, users, certificate)?,
-                dovecot: dovecot::start(place, &mail, users.iter().cloned(), certificate)?,
-                versions: format!("{}, {}", postfix_version()?, dovecot_version()?),
-            })
-        })
+    ) -> Result<Option<Self>> {
+        if_possible(
+            options,
+            "comparisons with Postfix and Dovecot",
+            &PROGRAMS,
+            || {
+                let mail = place.folder("mail")?;
+                Ok(Self {
+                    postfix: postfix::start(place, &mail, users, certificate)?,
+                    dovecot: dovecot::start(place, &mail, users.iter().cloned(), certificate)?,
+                    versions: format!("{}, {}", postfix_version()?, dovecot_version()?),
+                })
+            },
+        )
     }
 
     pub(super) fn target(&self) -> Target {
@@ -64,8 +71,13 @@ pub(super) struct Peer {
 
 impl Peer {
     /// Starts Postfix as a relay, or prints why it is left out. It sends all mail to `next`.
-    pub(super) fn relay(place: &Place, next: u16, certificate: &Certificate) -> Option<Self> {
-        if_possible("Postfix", &PROGRAMS[..1], || {
+    pub(super) fn relay(
+        options: &Options,
+        place: &Place,
+        next: u16,
+        certificate: &Certificate,
+    ) -> Result<Option<Self>> {
+        if_possible(options, "Postfix", &PROGRAMS[..1], || {
             Ok(Self {
                 instance: postfix::start_relay(place, next, certificate)?,
                 version: postfix_version()?,
@@ -75,11 +87,12 @@ impl Peer {
 
     /// Starts Dovecot as the server from which these Maildirs move, or prints why it is left out.
     pub(super) fn old_server(
+        options: &Options,
         place: &Place,
         mail: &Path,
         users: impl Iterator<Item = String>,
-    ) -> Option<Self> {
-        if_possible("Dovecot", &PROGRAMS[1..], || {
+    ) -> Result<Option<Self>> {
+        if_possible(options, "Dovecot", &PROGRAMS[1..], || {
             Ok(Self {
                 instance: dovecot::start(place, mail, users, None)?,
                 version: dovecot_version()?,
@@ -99,16 +112,26 @@ fn measured_port(instance: &Instance) -> MeasuredPort {
     }
 }
 
-/// Installs the programs and starts them, or prints why `what` is left out.
+/// Installs the programs and starts them, or prints why `what` is left out. A table for the
+/// documents must have the comparison, so `--write` fails instead.
 fn if_possible<T>(
+    options: &Options,
     what: &str,
     programs: &[(&str, &'static str)],
     start: impl FnOnce() -> Result<T>,
-) -> Option<T> {
-    install(programs)
-        .and_then(|()| start())
-        .inspect_err(|error| say(&format!("left out: {what} ({error:#})")))
-        .ok()
+) -> Result<Option<T>> {
+    if !options.peers {
+        return Ok(None);
+    }
+
+    match install(programs).and_then(|()| start()) {
+        Ok(started) => Ok(Some(started)),
+        Err(error) if options.write => Err(error.context(format!("--write needs {what}"))),
+        Err(error) => {
+            say(&format!("left out: {what} ({error:#})"));
+            Ok(None)
+        }
+    }
 }
 
 fn install(programs: &[(&str, &'static str)]) -> Result<()> {
@@ -132,4 +155,29 @@ fn dovecot_version() -> Result<String> {
 fn postfix_version() -> Result<String> {
     let version = output(command("postconf", &["-d", "-h", "mail_version"]))?;
     Ok(format!("Postfix {}", version.trim()))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    fn start_broken_peer(line: &[&str]) -> Result<Option<()>> {
+        let options = Line::try_parse_from(line)?.options;
+        if_possible(&options, "a peer", &[], || bail!("it does not start"))
+    }
+
+    #[test]
+    fn no_table_is_written_without_its_peer() {
+        assert!(start_broken_peer(&["bench"]).unwrap().is_none());
+        assert!(start_broken_peer(&["bench", "--write"]).is_err());
+        assert!(start_broken_peer(&["bench", "--write", "--no-peers"]).is_err());
+    }
 }

@@ -42,8 +42,7 @@ pub(super) fn measure(bench: &Bench) -> Result<PartReport> {
     let place = bench.place.another()?;
     let cassmail = Cassmail::install(&place, &options.store, Some(LARGE), "")?;
     let service = cassmail.start_first()?;
-    let start_peers = || Peers::start(&place, &USERS.map(str::to_owned), None);
-    let peers = options.peers.then(start_peers).flatten();
+    let peers = Peers::start(options, &place, &USERS.map(str::to_owned), None)?;
     let versions = peers.as_ref().map(|peers| peers.versions.clone());
     let figures = measure_all(&bench.generator, &cassmail, service, peers, &workload)?;
     Ok(PartReport {

@@ -140,10 +140,10 @@ impl Servers {
         for instance in &instances {
             instance.create(&place, ALL)?;
         }
-        let start_peers = || Peers::start(&place, &ALL.addresses(), Some(certificate));
+        let peers = Peers::start(bench.options, &place, &ALL.addresses(), Some(certificate))?;
         Ok(Self {
             instances,
-            peers: bench.options.peers.then(start_peers).flatten(),
+            peers,
             _place: place,
         })
     }

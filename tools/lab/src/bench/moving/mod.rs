@@ -127,10 +127,7 @@ pub(super) fn run(options: &Options) -> Result<()> {
     // Old mail is on the disk; writing it must not slow the imports down.
     rustix::fs::sync();
     let users = size.full.addresses(OLD).chain(size.known.addresses(OLD));
-    let peer = options
-        .peers
-        .then(|| Peer::old_server(&place, &mail, users));
-    let peer = peer.flatten();
+    let peer = Peer::old_server(options, &place, &mail, users)?;
     let cassmail = Cassmail::install(&place, &options.store, None, "")?;
     let server = cassmail.start_first()?;
     let benchmark = ImportBenchmark {
