@@ -138,13 +138,19 @@ impl Address {
             .saturating_add(self.domain.as_str().len())
     }
 
-    /// The form in which all spellings of an address are equal.
+    /// The form in which all spellings of an address are equal. It can exceed the limits of an
+    /// address, so a form that has to be read again is [`Self::storable`].
     #[must_use]
     pub fn canonical(&self) -> Self {
         Self {
             local: self.local.composed(),
             domain: self.domain.canonical(),
         }
+    }
+
+    /// The canonical form, unless it could not be read again from its text.
+    pub fn storable(&self) -> Option<Self> {
+        self.canonical().to_string().parse().ok()
     }
 
     /// All spellings of the address, this one first. Most addresses have only one.

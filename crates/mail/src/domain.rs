@@ -38,13 +38,19 @@ impl Domain {
     }
 
     /// The form in which all spellings of a domain are equal (RFC 5891 3.1): with A-labels, as in
-    /// the DNS. A name without such a form stays as it is.
+    /// the DNS. A name without such a form stays as it is. A-labels can exceed the limits of a
+    /// domain, so a form that has to be read again is [`Self::storable`].
     #[must_use]
     pub fn canonical(&self) -> Self {
         if self.has_one_spelling() {
             return self.clone();
         }
         a_labels(&self.0).map_or_else(|| self.clone(), |text| Self(text.into()))
+    }
+
+    /// The canonical form, unless it could not be read again from its text.
+    pub fn storable(&self) -> Option<Self> {
+        self.canonical().as_str().parse().ok()
     }
 
     /// The name with its letters, as people write it. A name that has no such form stays as it is.
@@ -224,6 +230,17 @@ mod tests {
             assert_eq!(domain.with_u_labels(), domain);
             assert_eq!(domain.spellings(), [domain]);
         }
+    }
+
+    #[test]
+    fn a_canonical_form_beyond_the_limits_is_not_storable() {
+        let storable = |text: &str| text.parse::<Domain>().unwrap().storable();
+        let long_label = format!("{}\u{fc}.example", "a".repeat(60));
+        let long_name = "\u{fc}.".repeat(40) + "example";
+
+        assert_eq!(storable(&long_label), None);
+        assert_eq!(storable(&long_name), None);
+        assert_eq!(storable("\u{fc}.example"), "xn--tda.example".parse().ok());
     }
 
     /// RFC 5321 4.5.3.1.2.

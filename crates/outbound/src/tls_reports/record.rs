@@ -115,8 +115,7 @@ fn web(rest: &str) -> Option<ReportUri> {
     let host = host.strip_suffix(":443").unwrap_or(host);
     let is_name = !host.contains(['@', ':', '[']);
     let host: Domain = host.parse().ok().filter(|_| is_name)?;
-    // A label may be too long only as an A-label.
-    let host: Domain = host.canonical().as_str().parse().ok()?;
+    let host = host.storable()?;
     let path = if path.starts_with('/') {
         path.to_owned()
     } else {

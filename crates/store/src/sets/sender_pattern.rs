@@ -28,8 +28,8 @@ pub struct SenderPatternError;
 impl SenderPattern {
     /// The spelling in which addresses of senders are compared.
     pub fn spelling(address: &Address) -> Address {
-        let address = address.canonical();
-        address.with_local(address.local().to_lowercase())
+        let lower = address.with_local(address.local().to_lowercase());
+        lower.canonical()
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -45,13 +45,14 @@ impl SenderPattern {
         let name = prefixes.iter().find_map(|prefix| text.strip_prefix(prefix));
         if name.is_none() && text.contains('@') {
             let address = text.parse().ok().filter(|_| !text.contains('*'))?;
-            return Some(Self::Address(Self::spelling(&address)));
+            return Self::spelling(&address).storable().map(Self::Address);
         }
         let name = name.unwrap_or(text).trim_end_matches('.');
         let is_number = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
-        let domain: Domain = name.parse().ok()?;
-        let is_name = !domain.is_literal() && !name.rsplit('.').next().is_some_and(is_number);
-        is_name.then(|| Self::Domain(domain.canonical()))
+        let domain = name.parse::<Domain>().ok()?.storable()?;
+        let last_label = domain.as_str().rsplit('.').next()?;
+        let is_name = !domain.is_literal() && !is_number(last_label);
+        is_name.then_some(Self::Domain(domain))
     }
 }
 
@@ -91,6 +92,7 @@ mod tests {
             ("*.shop.example", "shop.example"),
             (".shop.example", "shop.example"),
             ("b\u{fc}cher.example", "xn--bcher-kva.example"),
+            ("J\u{30c}@shop.example", "\u{1f0}@shop.example"),
             ("192.0.2.7", "192.0.2.7/32"),
             ("192.0.2.7/24", "192.0.2.0/24"),
             ("2001:DB8::1/32", "2001:db8::/32"),
@@ -104,9 +106,19 @@ mod tests {
     #[test]
     fn what_would_never_match_is_refused() {
         let texts = "|*|@|news*@shop.example|shop.*|192.0.2|192.0.2.*|192.0.2.0/33|[192.0.2.1]|\
-                     ::ffff:192.0.2.1|a b|offers@";
+                     ::ffff:192.0.2.1|a b|offers@|192.0.2.\u{ff11}";
         for text in texts.split('|') {
             assert!(text.parse::<SenderPattern>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_whose_stored_spelling_would_be_too_long_is_refused() {
+        for text in [
+            "\u{130}".repeat(400) + "@shop.example",
+            "a".repeat(60) + "\u{fc}.example",
+        ] {
+            assert_eq!(text.parse::<SenderPattern>(), Err(SenderPatternError));
         }
     }
 }

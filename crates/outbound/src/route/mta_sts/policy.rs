@@ -129,8 +129,7 @@ impl FromStr for HostPattern {
     fn from_str(text: &str) -> Result<Self, StsPolicyError> {
         let below = text.strip_prefix("*.");
         let name = below.unwrap_or(text).parse::<Domain>().ok();
-        // The ASCII form of some international names is not a valid domain.
-        let name = name.and_then(|name| name.canonical().as_str().parse::<Domain>().ok());
+        let name = name.and_then(|name| name.storable());
         let name = name.filter(|name| !name.is_literal());
         Ok(Self {
             is_wildcard: below.is_some(),
