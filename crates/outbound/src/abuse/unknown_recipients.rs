@@ -49,7 +49,7 @@ impl UnknownRecipients {
             _ => return None,
         };
         let status = reply.status()?;
-        if !UNKNOWN_ADDRESS_STATUSES.contains(&status) {
+        if !UNKNOWN_ADDRESS_STATUSES.contains(&status) || to.storable().is_none() {
             return None;
         }
         let rejections = self.0.entry(to);
@@ -91,5 +91,19 @@ mod tests {
         assert!(!count(&rejected("5.1.1"), 50), "counting begins again");
         assert!(!count(&rejected("5.1.1"), 90));
         assert!(count(&rejected("5.1.1"), 91));
+    }
+
+    #[test]
+    fn an_address_that_cannot_be_stored_is_never_suppressed() {
+        // This character takes three times as many bytes in its canonical form.
+        let typed = "\u{1d160}".repeat(80) + "@far.example";
+        let ghost = typed.parse::<Address>().unwrap().canonical();
+        let rejected = RecipientResult::Rejected(RemoteReply::new(550, "5.1.1".parse().ok(), "no"));
+
+        let mut unknown = UnknownRecipients::new(10);
+        for day in 0..5 {
+            let now = Moment::default().after(Duration::from_hours(24 * day));
+            assert!(unknown.count(&ghost, &rejected, now).is_none());
+        }
     }
 }

@@ -205,9 +205,10 @@ impl SendingStops {
             })
         });
         let suppressed = json.suppressed_recipients.into_iter();
-        let suppressed = suppressed.map(|suppressed| {
-            Ok(SuppressedRecipient {
-                address: parse(RECORD, &suppressed.address)?,
+        let suppressed = suppressed.filter_map(|suppressed| {
+            Some(SuppressedRecipient {
+                // Up to 0.4.0 it could be too long. That must not hide the other stops.
+                address: suppressed.address.parse().ok()?,
                 until: UnixTime::from_micros(suppressed.until),
                 reply: suppressed.reply,
             })
@@ -215,7 +216,7 @@ impl SendingStops {
         Ok(Self {
             held_senders: held.collect::<Result<_, RecordError>>()?,
             paused_providers: json.paused_providers,
-            suppressed_recipients: suppressed.collect::<Result<_, RecordError>>()?,
+            suppressed_recipients: suppressed.collect(),
         })
     }
 }
@@ -263,5 +264,25 @@ mod tests {
             SendingStops::default()
         );
         assert!(SendingStops::decode(b"x").is_err());
+    }
+
+    #[tokio::test]
+    async fn a_suppressed_address_that_is_too_long_does_not_hide_the_other_stops() {
+        // This character takes three times as many bytes in its canonical form.
+        let typed = "\u{1d160}".repeat(80) + "@far.example";
+        let mut stops = SendingStops {
+            paused_providers: vec!["mx.far.example".to_owned()],
+            suppressed_recipients: vec![SuppressedRecipient {
+                address: typed.parse::<Address>().unwrap().canonical(),
+                until: UnixTime::from_micros(9),
+                reply: "550 no".to_owned(),
+            }],
+            ..SendingStops::default()
+        };
+        let store = MemoryStore::new();
+        put_sending_stops(&store, &stops).await.unwrap();
+
+        stops.suppressed_recipients.clear();
+        assert_eq!(sending_stops(&store).await.unwrap(), stops);
     }
 }
