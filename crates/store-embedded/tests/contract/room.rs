@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use cassmail_mail::AccountId;
 use cassmail_skip::skip;
 use cassmail_store::{Accounts as _, ErrorKind, Health, Reason, Store as _};
 use cassmail_store_embedded::Options;
@@ -12,7 +13,7 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use tempfile::TempDir;
 
 use crate::options;
-use crate::test_store::{TestStore, address, segments, until};
+use crate::test_store::{Mail, TestStore, address, segments, until};
 
 const MIB: u64 = 1024 * 1024;
 
@@ -107,6 +108,33 @@ impl Drop for SmallDisk {
     }
 }
 
+/// Delivers until mail has been refused and the store says that it is full. Returns what it took.
+///
+/// A refusal alone does not settle the health: cleaning may free some space right after it.
+async fn deliver_until_full(test: &TestStore, account: AccountId) -> Vec<Mail> {
+    let mut accepted = Vec::new();
+    let mut refused = 0;
+    for _ in 0..1000 {
+        // Many deliveries at once, so that all of them meet the full disk.
+        let sizes = (0..16).map(|n| if n == 0 { 400_000 } else { 6000 });
+        let deliveries = sizes.map(|octets| test.try_deliver(account, octets));
+        for done in futures_util::future::join_all(deliveries).await {
+            match done {
+                Ok(mail) => accepted.push(mail),
+                Err(error) => {
+                    let full = ErrorKind::Unavailable(Reason::Full);
+                    assert_eq!(error.kind(), full, "{error}");
+                    refused += 1;
+                }
+            }
+        }
+        if refused >= 20 && test.store.health() == Health::Full {
+            return accepted;
+        }
+    }
+    panic!("the store is not full after {refused} refusals");
+}
+
 #[tokio::test]
 #[ignore = "needs root: cargo xtask ci runs it"]
 async fn a_full_disk_refuses_mail_loses_none_and_serves_again() {
@@ -121,27 +149,8 @@ async fn a_full_disk_refuses_mail_loses_none_and_serves_again() {
     let alice = test.account("alice").await;
     let mut kept = Vec::new();
     for round in 0..3_usize {
-        let mut refused = 0;
-        while refused < 20 {
-            // Many deliveries at once, so that all of them meet the full disk.
-            let sizes = (0..16).map(|n| if n == 0 { 400_000 } else { 6000 });
-            let deliveries = sizes.map(|octets| test.try_deliver(alice, octets));
-            for done in futures_util::future::join_all(deliveries).await {
-                match done {
-                    Ok(mail) => kept.push(mail),
-                    Err(error) => {
-                        assert_eq!(
-                            error.kind(),
-                            ErrorKind::Unavailable(Reason::Full),
-                            "{error}"
-                        );
-                        refused += 1;
-                    }
-                }
-            }
-        }
+        kept.extend(deliver_until_full(&test, alice).await);
         assert!(kept.len() > 100);
-        assert_ne!(test.store.health(), Health::Healthy);
         test.assert_has(alice, &kept).await;
         test.assert_sound().await;
         test = match round {
