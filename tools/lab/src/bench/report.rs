@@ -115,8 +115,7 @@ pub(super) fn write_json(path: &Path, figures: &Value) -> Result<()> {
 /// The text that [`write_section`] replaces.
 pub(crate) fn read_section(name: &str) -> Result<String> {
     let document = document_of(name);
-    let page = fs::read_to_string(root().join(document))
-        .with_context(|| format!("cannot read {document}"))?;
+    let page = read_document(document)?;
     let [_, section, _] = split_at_section(&page, name)
         .with_context(|| format!("{document} has no place for the figures of {name}"))?;
     Ok(section.to_owned())
@@ -129,15 +128,19 @@ pub(crate) fn write_section(name: &str, text: &str) -> Result<()> {
 
 /// Replaces a section of this document with the part of `text` before [`DETAILS`].
 pub(crate) fn write_section_of(document: &str, name: &str, text: &str) -> Result<()> {
-    let path = root().join(document);
-    let found = fs::read_to_string(&path).with_context(|| format!("cannot read {document}"))?;
+    let page = read_document(document)?;
     let text = text.split_once(DETAILS).map_or(text, |(main, _)| main);
     let text = format!("{}\n\n{}", text.trim_end(), provenance()?);
-    let written = replace_section(&found, name, &text)
+    let written = replace_section(&page, name, &text)
         .with_context(|| format!("{document} has no place for the figures of {name}"))?;
-    fs::write(&path, written).with_context(|| format!("cannot write {document}"))?;
+    fs::write(root().join(document), written)
+        .with_context(|| format!("cannot write {document}"))?;
     say(&format!("wrote {document}"));
     Ok(())
+}
+
+fn read_document(document: &str) -> Result<String> {
+    fs::read_to_string(root().join(document)).with_context(|| format!("cannot read {document}"))
 }
 
 /// The sentence that says which program the figures describe.
