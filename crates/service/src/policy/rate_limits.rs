@@ -3,6 +3,7 @@
 
 use cassmail_mail::{AccountId, Address, LruMap, Moment};
 use cassmail_store::directory::{Bound, SendingLimits};
+use cassmail_store::sets::SenderPattern;
 use cassmail_telemetry::Limit;
 use cassmail_wire::{Rate, Source, TokenBucket};
 use parking_lot::Mutex;
@@ -290,9 +291,7 @@ impl RateLimits {
     pub(crate) fn returned_message(&self, original: &Address, now: Moment) -> Result<(), Limit> {
         let mut tables = self.tables.lock();
         // The signature of a return address does not depend on case.
-        let key = original
-            .with_local(original.local().to_lowercase())
-            .canonical();
+        let key = SenderPattern::spelling(original);
         let used = tables.return_addresses.entry(&key);
         let is_allowed = used.spend(&Rate::per_day(MAX_RETURNS_PER_DAY), now);
         is_allowed
