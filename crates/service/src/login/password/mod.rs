@@ -288,7 +288,7 @@ impl Passwords {
     /// Whether a user's password matches the credentials of an account in this domain; none if
     /// there is no such account.
     ///
-    /// SCRAM keys are used if the account has them: they cost a tenth of argon2id, and a thief of
+    /// SCRAM keys are used if the account has them: they cost less than argon2id, and a thief of
     /// the store guesses at their price anyway. Domains take turns with their foreign hashes, so
     /// that the costly ones of a customer delay the logins of others by one hash at most.
     pub(crate) async fn verify_user(
