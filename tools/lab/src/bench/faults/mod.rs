@@ -31,6 +31,11 @@ const NET: u8 = 246;
 /// back.
 pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
     let faults = chosen(names)?;
+    if faults.contains(&ClusterFault::ClockAhead) {
+        // Without the library, fail now: the faults before that one take a long time.
+        setup::faketime()?;
+    }
+
     let place = Place::prepare(options)?;
     let machine = MachineInfo::look(place.path())?;
     let mut outcomes = Vec::new();

@@ -66,7 +66,6 @@ pub(super) struct FaultSetup {
     /// A ledger of the mails of earlier faults that were not answered. They may still appear: what
     /// a killed server had accepted, another one lists two minutes later.
     unanswered: PathBuf,
-    faketime: Option<PathBuf>,
 }
 
 /// The files in which the clients of a scene record what they know.
@@ -112,7 +111,6 @@ impl FaultSetup {
             receiver,
             folder: place.path().to_owned(),
             unanswered,
-            faketime: faketime(),
         })
     }
 
@@ -248,8 +246,7 @@ impl FaultSetup {
     /// Restarts a server with a wall clock that is an hour ahead. The clock that measures durations
     /// is right.
     pub(super) fn restart_server_ahead(&mut self, number: usize) -> Result<()> {
-        let library = self.faketime.as_ref().context("libfaketime is missing")?;
-        let library = library.display().to_string();
+        let library = faketime()?.display().to_string();
         self.take(number)?.stop()?;
         let environment = [
             ("LD_PRELOAD", library.as_str()),
@@ -367,8 +364,8 @@ impl Ledgers {
     }
 }
 
-/// The path of libfaketime, which is installed if possible.
-fn faketime() -> Option<PathBuf> {
+/// The path of libfaketime, which is installed if it is missing.
+pub(super) fn faketime() -> Result<PathBuf> {
     let find = || {
         let folders = [
             "/usr/lib/x86_64-linux-gnu",
@@ -378,12 +375,10 @@ fn faketime() -> Option<PathBuf> {
         let places = folders.map(|folder| Path::new(folder).join("faketime/libfaketime.so.1"));
         places.into_iter().find(|place| place.exists())
     };
-    find().or_else(|| {
-        if let Err(error) = setup::run_apt(&["libfaketime"]) {
-            xtask::command::say(&format!("{error:#}"));
-        }
-        find()
-    })
+    if find().is_none() {
+        setup::run_apt(&["libfaketime"]).context("libfaketime could not be installed")?;
+    }
+    find().context("libfaketime is missing")
 }
 
 #[cfg(test)]
