@@ -8,9 +8,6 @@ use xtask::command::show;
 
 use super::programs::TestProgram;
 
-/// Arguments of the test harness that select tests.
-pub(super) type Filters = &'static [&'static str];
-
 /// The unit that CI runs, reports and records in its journal.
 #[derive(Debug)]
 pub(super) struct Step {
@@ -32,7 +29,7 @@ impl Step {
     ///
     /// # Errors
     /// The program cannot list its tests.
-    pub(super) fn tests(program: &TestProgram, filters: Filters) -> Result<Self> {
+    pub(super) fn tests(program: &TestProgram, filters: &[&str]) -> Result<Self> {
         let name = [&[&*program.folder, &*program.target], filters]
             .concat()
             .join(" ");
@@ -47,6 +44,18 @@ impl Step {
             is_core: false,
             extra_time: Duration::ZERO,
         })
+    }
+
+    /// A step for each test that the filters select, so that the journal records each of them.
+    ///
+    /// # Errors
+    /// The program cannot list its tests.
+    pub(super) fn each_test(program: &TestProgram, filters: &[&str]) -> Result<Vec<Self>> {
+        let names = program.names(filters)?;
+        names
+            .iter()
+            .map(|name| Self::tests(program, &["--exact", name]))
+            .collect()
     }
 
     /// A program whose exit code is the result.
