@@ -33,7 +33,7 @@ pub(super) fn run(options: &Options, names: &[String]) -> Result<()> {
     let faults = chosen(names)?;
     if faults.contains(&ClusterFault::ClockAhead) {
         // Without the library, fail now: the faults before that one take a long time.
-        setup::faketime()?;
+        setup::install_faketime()?;
     }
 
     let place = Place::prepare(options)?;

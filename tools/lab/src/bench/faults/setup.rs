@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use cassmail_testbed::Wait;
+use cassmail_testbed::{Wait, faketime};
 use serde_json::Value;
 use xtask::setup;
 
@@ -246,7 +246,8 @@ impl FaultSetup {
     /// Restarts a server with a wall clock that is an hour ahead. The clock that measures durations
     /// is right.
     pub(super) fn restart_server_ahead(&mut self, number: usize) -> Result<()> {
-        let library = faketime()?.display().to_string();
+        let library = faketime().context("libfaketime is missing")?;
+        let library = library.display().to_string();
         self.take(number)?.stop()?;
         let environment = [
             ("LD_PRELOAD", library.as_str()),
@@ -364,21 +365,12 @@ impl Ledgers {
     }
 }
 
-/// The path of libfaketime, which is installed if it is missing.
-pub(super) fn faketime() -> Result<PathBuf> {
-    let find = || {
-        let folders = [
-            "/usr/lib/x86_64-linux-gnu",
-            "/usr/lib/aarch64-linux-gnu",
-            "/usr/lib",
-        ];
-        let places = folders.map(|folder| Path::new(folder).join("faketime/libfaketime.so.1"));
-        places.into_iter().find(|place| place.exists())
-    };
-    if find().is_none() {
-        setup::run_apt(&["libfaketime"]).context("libfaketime could not be installed")?;
+/// Installs libfaketime if it is missing.
+pub(super) fn install_faketime() -> Result<()> {
+    if faketime().is_some() {
+        return Ok(());
     }
-    find().context("libfaketime is missing")
+    setup::run_apt(&["libfaketime"]).context("libfaketime could not be installed")
 }
 
 #[cfg(test)]
