@@ -8,9 +8,10 @@
 //!
 //! 4. The whole simulation, next to the other tests on one node.
 //! 5. The tests with real clients or as root, those of the tools, and short fuzzing.
-//! 6. With `--full`: other mail servers, the long tests in browsers, the package and the demo,
-//!    released versions, six nodes, Cassandra 4.1, benchmarks, planted faults. The [`Journal`] lets
-//!    such a run continue after an interruption.
+//!
+//! `--full` begins, after the build, with six nodes, Cassandra 4.1 and the benchmarks. It also adds
+//! other mail servers, the long tests in browsers, the package, the demo, released versions and
+//! planted faults. The [`Journal`] lets such a run continue after an interruption.
 //!
 //! In each step, a test that hangs is a failure: see `watchdog.rs`.
 
@@ -90,10 +91,11 @@ fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
     }
     thread::scope(|scope| {
         let planted = scope.spawn(|| laboratory::plant_faults(runner));
-        run_in_two_lanes(runner, &programs, extent)?;
+        // What ordinary runs leave out is the most likely to fail, and a fix starts a new journal.
         clusters::on_six_nodes(runner, &programs)?;
         clusters::on_version_4_1(runner, &programs)?;
         laboratory::benchmarks(runner)?;
+        run_in_two_lanes(runner, &programs, extent)?;
         planted.join().expect("a lane does not panic")
     })
 }
