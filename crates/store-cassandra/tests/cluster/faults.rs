@@ -266,10 +266,14 @@ async fn a_node_lost_in_each_data_center_costs_nothing_but_time() {
     go_on_during(&sides, &mut ledgers, own, ("killed", killed)).await;
     let started = async { cluster.start("3,4").await };
     go_on_during(&sides, &mut ledgers, own, ("started", started)).await;
+
+    // Only the side that has acknowledged a change alone knows that the other one lacks it.
+    for side in &sides {
+        side.until("well", HEALTH_TIMEOUT, is_ok).await;
+    }
     let [mut both, two] = ledgers;
     both.add(two);
     for side in &sides {
-        side.until("well", HEALTH_TIMEOUT, is_ok).await;
         both.check(side, &own).await;
     }
 }
