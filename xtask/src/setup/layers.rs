@@ -77,6 +77,9 @@ const LAYERS: [(&str, &[&str]); 21] = [
 ///
 /// Docker mounts `resolv.conf` and `hosts` over empty files, and systemd links the first into
 /// `/run`. An overlay shows neither, so the layer gets their content.
+///
+/// A layer that adds a user does not see those that the system adds later, and dpkg stops if
+/// `statoverride` names one of them. So each layer gets its own copy, by opening it for writing.
 const INSTALL: &str = r#"
 own=$1 afterwards=$2
 shift 2
@@ -89,6 +92,7 @@ for folder in usr etc var; do
     mount -t overlay overlay -o "lowerdir=/$folder" \
         -o "upperdir=$own/$folder,workdir=$own/work/$folder" "/$folder"
 done
+: >> /var/lib/dpkg/statoverride
 mkdir -p "$own/run"
 mount --bind "$own/run" /run
 printf '#!/bin/sh\nexit 101\n' > /usr/sbin/policy-rc.d
