@@ -19,7 +19,7 @@ fn with_both_packages(program: &str) -> Option<DebianMachine> {
     let machine = DebianMachine::with_program(program)?;
     machine.install();
     machine.typed(&format!(
-        "rm -f /etc/mailname; dpkg --install {}; grep . /etc/mailname
+        "rm -f /etc/mailname; apt-get install --yes {}; grep . /etc/mailname
         echo box.provider.example > /etc/mailname",
         sendmail_package().display()
     ));
