@@ -238,6 +238,7 @@ impl Cluster {
     /// Kills a node, removes all its data, and starts it as its own replacement: it serves after it
     /// has fetched its data.
     pub(super) fn replace(&self, node: usize) -> Result<()> {
+        self.make_seed(node)?;
         if self.process(node).is_some() {
             self.kill(&[node])?;
         }
@@ -260,6 +261,27 @@ impl Cluster {
             },
         )?;
         ready::wait_for_replicas(self, &[node])
+    }
+
+    /// Makes a node a seed of all others; one that was added after their start is none yet.
+    ///
+    /// A replacement at the old address hibernates, and the others gossip to such a node only if it
+    /// is their seed. Otherwise it may never hear of them, however often it starts
+    /// (CASSANDRA-19580).
+    fn make_seed(&self, seed: usize) -> Result<()> {
+        for node in self.settings.layout.nodes() {
+            if node == seed || self.process(node).is_none() {
+                continue;
+            }
+            configuration::write(&NodeStart {
+                place: &self.place,
+                settings: &self.settings,
+                node,
+                join_mode: JoinMode::Member,
+            })?;
+            java::run_nodetool(self, node, &["reloadseeds".to_owned()])?;
+        }
+        Ok(())
     }
 
     /// Whether all nodes run and none is cut off.
