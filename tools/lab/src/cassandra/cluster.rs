@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use cassmail_testbed::tail;
+use cassmail_testbed::{read_log, tail};
 use rustix::process::Signal;
 
 use super::configuration::{self, JoinMode, NodeStart};
@@ -32,6 +32,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the ports of an ended process may stay in use.
 const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What Cassandra writes before the cause when a start fails.
+const FAILED_START: &str = "encountered during startup: ";
 
 /// A cluster with its settings, running or not.
 pub(super) struct Cluster {
@@ -179,10 +182,14 @@ impl Cluster {
             return Ok(());
         }
         let log = self.place.node(node).log();
+        // The lines of the shutdown push the cause out of the log's tail.
+        let text = read_log(&log);
+        let failed_start = text.lines().rfind(|line| line.contains(FAILED_START));
         bail!(
-            "node {node} ended; {} ends so:\n{}",
+            "node {node} ended; {} ends so:\n{}\nits last failed start: {}",
             log.display(),
-            tail(&log)
+            tail(&log),
+            failed_start.unwrap_or("none")
         )
     }
 
