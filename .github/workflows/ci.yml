@@ -12,14 +12,10 @@ on:
 permissions:
   contents: read
 
-env:
-  # The weekly run, and one that is started by hand.
-  FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 360
+    timeout-minutes: 90
     # The tests install packages of Debian 12, mount file systems and create namespaces.
     container:
       image: rust:1.95-bookworm
@@ -29,22 +25,58 @@ jobs:
         - /tmp
     steps:
       - uses: actions/checkout@v4
-        with:
-          # --full builds released versions from the history.
-          fetch-depth: 0
       # The checkout belongs to another user than the one of the container.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: env.FULL == 'false'
-        run: .ci/run
+      - run: .ci/run
+
+  # Each week, by hand, and before a tag is released.
+  parts:
+    if: >-
+      github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+      || github.ref_type == 'tag'
+    strategy:
+      fail-fast: false
+      matrix:
+        part:
+          - clusters
+          - faults
+          - versions
+          - servers
+          - browsers
+          - package
+          - procedures
+          - growth
+          - rebuilds
+          - restores
+          - planted
+          - benchmarks
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init
+      volumes:
+        - /tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Released versions are built from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # It fetches Java 11 for Cassandra 4.1, which Debian 12 does not have.
-      - if: env.FULL == 'true'
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - if: env.FULL == 'true'
-        run: .ci/run --full
-      - if: env.FULL == 'true'
-        run: cargo install --locked cargo-deny && cargo deny check advisories
+      - run: .ci/run ${{ matrix.part }}
+
+  advisories:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    container: rust:1.95-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: cargo install --locked cargo-deny && cargo deny check advisories
 
   package:
     if: github.event_name == 'push' && github.ref_type == 'tag'
@@ -69,7 +101,7 @@ jobs:
 
   # A job of its own, so that no build script runs with the right to write.
   release:
-    needs: [ci, package]
+    needs: [ci, parts, package]
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions:

@@ -14,13 +14,15 @@ use anyhow::{Context as _, Result};
 use xtask::command::{cargo, say};
 use xtask::setup::{self, Extent};
 
+use ci::parts::Part;
+
 const HELP: &str = "\
 cargo xtask COMMAND
 
   ci                 all that CI runs: cargo test, the checks, the simulation, one node of
                      Cassandra, real mail clients
-  ci --full          also six nodes with faults, other mail servers, the package, the demo,
-                     mixed versions; continues an interrupted run on the same commit
+  ci PART...         some of the long tests; CONTRIBUTING.md lists the parts
+  ci --full          all parts, one after the other
   check              format, lints, dependency rules, rules on sources, receipts and documents
   check --quick      the same without the lints: nothing is compiled
   bless              rewrite the S: lines of the transcripts; read the diff
@@ -39,8 +41,9 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
-        ["ci"] => ci::run(Extent::Ordinary),
-        ["ci", "--full"] => ci::run(Extent::Full),
+        ["ci"] => ci::run(&[Part::Ordinary]),
+        ["ci", "--full"] => ci::run(&Part::ALL),
+        ["ci", names @ ..] => run_parts(names),
         ["check"] => check::run(),
         ["check", "--quick"] => check::sources(),
         ["bless"] => bless::run(),
@@ -66,6 +69,11 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn run_parts(names: &[&str]) -> Result<()> {
+    let parts: Result<Vec<_>> = names.iter().map(|name| Part::named(name)).collect();
+    ci::run(&parts?)
 }
 
 /// Continues as `cargo lab` with the same arguments, in the same folder.

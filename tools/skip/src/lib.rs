@@ -9,10 +9,10 @@ use std::io::Write as _;
 /// The suites have licences of their own, so they are not in the repository.
 pub const NO_PUBLIC_SUITES: &str = "MAIL_TEST_SUITES names no folder with the public test suites";
 
-/// `cargo xtask ci --full` runs the same test again on a cluster.
+/// `cargo xtask ci clusters` runs the same test again on a cluster.
 pub const NO_CLUSTER: &str = "the store under test is on no cluster";
 
-/// `cargo xtask ci --full` runs the same test again on a cluster with two data centers.
+/// The parts `clusters` and `faults` of CI run the same test again on two data centers.
 pub const NO_SECOND_DATA_CENTER: &str = "there is no second data center that this test may use";
 
 const ACCEPTED_IN_CI: [&str; 3] = [NO_PUBLIC_SUITES, NO_CLUSTER, NO_SECOND_DATA_CENTER];

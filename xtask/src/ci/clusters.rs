@@ -4,8 +4,8 @@ use std::process::Command;
 
 use anyhow::Result;
 use xtask::command::{binary, root, run as run_command};
-use xtask::setup::Extent;
 
+use super::plan::Job;
 use super::programs::Programs;
 use super::runner::TestRunner;
 use super::step::Step;
@@ -22,6 +22,9 @@ const STORE: &str = "crates/store-cassandra";
 
 /// The store contract with encryption on.
 const ENCRYPTED_SUITE: &str = "encrypted::suite::";
+
+/// Servers restart in turns, before, during and after the takeover of their queues.
+const RESTARTS: &str = "sending::after_six_restarts";
 
 /// Nodes need not sync their system tables at each change of the schema and each TRUNCATE, which
 /// takes longer than all else: none of them is killed in these tests. It also keeps Cassandra 5.0
@@ -49,98 +52,102 @@ const NO_JMX: &[&str] = &[
 /// For tests that turn the clock by a month.
 const ANY_TIMESTAMP: &[&str] = &["--yaml", "maximum_timestamp_fail_threshold:"];
 
-/// The oldest supported version. It needs Java 11, so only `--full` uses it.
+/// The oldest supported version. It needs Java 11, so the ordinary run does not use it.
 const VERSION_4_1: &[&str] = &["--version", "4.1"];
 
 /// Fetches Cassandra, and prepares it for quick starts.
 ///
 /// # Errors
-/// Also when only Java or Maven is missing: the core needs a node.
-pub(super) fn install(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
+/// Also when only Java or Maven is missing.
+pub(super) fn install(runner: &TestRunner) -> Result<()> {
     let ended = runner.prepare(lab(&["install"])?, HANG_TIMEOUT)?;
-    ended.check("Cassandra could not be installed")?;
+    ended.check("Cassandra could not be installed")
+}
 
-    if extent == Extent::Full {
-        let ended = runner.prepare(lab(&[&["install"], VERSION_4_1].concat())?, HANG_TIMEOUT)?;
-        ended.check("Cassandra 4.1 could not be installed")?;
-    }
-    Ok(())
+/// Fetches Cassandra 4.1, and its Java.
+pub(super) fn install_4_1(runner: &TestRunner) -> Result<()> {
+    let ended = runner.prepare(lab(&[&["install"], VERSION_4_1].concat())?, HANG_TIMEOUT)?;
+    ended.check("Cassandra 4.1 could not be installed")
 }
 
 /// The store, the simulation's model of Cassandra and the program, on one node.
-pub(super) fn on_one_node(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+pub(super) fn on_one_node(programs: &Programs) -> Result<Vec<Job>> {
     let store = programs.test(STORE, CLUSTER)?;
     let program = programs.test(BINARY, CLUSTER)?;
-    let steps = [
-        Step::tests(store, &["contract::"])?.in_core(),
-        Step::tests(store, &["--skip", "contract::", "--skip", ENCRYPTED_SUITE])?,
+    let steps = vec![
+        Step::tests(store, &["--skip", ENCRYPTED_SUITE])?,
         Step::tests(programs.test(SIMULATION, CLUSTER)?, &[])?,
-        Step::tests(program, &["--skip", "secured::"])?,
+        Step::tests(program, &["--skip", "secured::", "--skip", RESTARTS])?,
         Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
     ];
-    ONE.test(runner, steps)?;
-    SECURED.test(runner, [Step::tests(program, &["secured::"])?])
+
+    let secured = Step::tests(program, &["secured::"])?;
+    Ok(vec![ONE.job(steps), SECURED.job(vec![secured])])
 }
 
 /// The store contract with encryption on, on one node.
-pub(super) fn with_encryption(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+pub(super) fn with_encryption(programs: &Programs) -> Result<Job> {
     let store = programs.test(STORE, CLUSTER)?;
-    ONE.test(runner, [Step::tests(store, &[ENCRYPTED_SUITE])?])
+    Ok(ONE.job(vec![Step::tests(store, &[ENCRYPTED_SUITE])?]))
 }
 
 /// Rolling upgrades from released versions, on one node.
-pub(super) fn with_released_versions(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+pub(super) fn with_released_versions(programs: &Programs) -> Result<Vec<Job>> {
+    let mut jobs = Vec::new();
     for commit in released::COMMITS {
         let mixed = Step::tests(programs.test(BINARY, "mixed")?, &[])?.with(commit, |tests| {
             tests.env("CASSMAIL_RELEASED_BINARY", released::binary(commit));
         });
-        if runner.would_run(&mixed) {
-            released::build(runner, commit)?;
-        }
-        ONE.test(runner, [mixed])?;
+        jobs.push(ONE.job(vec![mixed]));
     }
-    Ok(())
+    Ok(jobs)
 }
 
 /// Two servers with passwords from a domain controller, on one node.
-pub(super) fn with_ldap(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
+pub(super) fn with_ldap(programs: &Programs) -> Result<Job> {
     let servers = programs.test(END_TO_END, "servers")?;
-    ONE.test(
-        runner,
-        [Step::tests(servers, &["--ignored", "ldap::cluster::"])?],
-    )
+    Ok(ONE.job(vec![Step::tests(
+        servers,
+        &["--ignored", "ldap::cluster::"],
+    )?]))
 }
 
-/// The service with its clients on two data centers of three nodes; then the tests that kill, pause
-/// and cut off nodes.
-pub(super) fn on_six_nodes(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
-    let clients = programs.test(END_TO_END, "clients")?;
-    let steps = [
+/// The service with its clients on two data centers of three nodes.
+pub(super) fn on_six_nodes(programs: &Programs) -> Result<Job> {
+    Ok(TWO_BY_THREE.job(vec![
         Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
-        Step::tests(clients, &[])?,
+        Step::tests(programs.test(END_TO_END, "clients")?, &[])?,
         cut_apart()?,
-    ];
-    TWO_BY_THREE.test(runner, steps)?;
-    let steps = [
+    ]))
+}
+
+/// Two servers that restart while mail waits, on one node.
+pub(super) fn with_restarts(programs: &Programs) -> Result<Job> {
+    let program = programs.test(BINARY, CLUSTER)?;
+    Ok(ONE.job(vec![Step::tests(program, &[RESTARTS])?]))
+}
+
+/// The tests that kill, pause and cut off some of six nodes.
+pub(super) fn with_faults(programs: &Programs) -> Result<Job> {
+    let clients = programs.test(END_TO_END, "clients")?;
+    Ok(DISTURBED.job(vec![
         Step::tests(programs.test(SIMULATION, CLUSTER)?, &["--ignored"])?,
         Step::tests(programs.test(STORE, CLUSTER)?, &["--ignored"])?,
         Step::tests(clients, &["browser::attention::outages::"])?,
         Step::tests(clients, &["cut::"])?,
-    ];
-    DISTURBED.test(runner, steps)
+    ]))
 }
 
 /// The store on one node of Cassandra 4.1; then cuts between two of its data centers.
-pub(super) fn on_version_4_1(runner: &TestRunner<'_>, programs: &Programs) -> Result<()> {
-    let store = programs.test(STORE, CLUSTER)?;
+pub(super) fn on_version_4_1(programs: &Programs) -> Result<[Job; 2]> {
     let filters = &["contract::", "checking::", "a_migration_can_apply_every"];
-    ONE_OF_4_1.test(runner, [Step::tests(store, filters)?])?;
+    let store = Step::tests(programs.test(STORE, CLUSTER)?, filters)?;
 
-    let steps = [
+    let cuts = vec![
         cut_apart()?.with(SIX_OF_4_1.name, |_| ()),
         Step::tests(programs.test(END_TO_END, "clients")?, &["cut::"])?,
     ];
-    SIX_OF_4_1.test(runner, steps)
+    Ok([ONE_OF_4_1.job(vec![store]), SIX_OF_4_1.job(cuts)])
 }
 
 /// Cuts the data centers apart under load. `cargo lab bench faults` has more faults, which take
@@ -165,7 +172,7 @@ fn wipe() -> Result<()> {
 
 /// A kind of cluster.
 #[derive(Debug)]
-struct Cluster {
+pub(super) struct Cluster {
     name: &'static str,
     /// Six nodes in two data centers, instead of one node.
     has_two_centers: bool,
@@ -216,20 +223,24 @@ const SIX_OF_4_1: Cluster = Cluster {
 };
 
 impl Cluster {
-    /// Runs the steps on a new cluster, which is removed whatever their result.
-    fn test<const N: usize>(&self, runner: &TestRunner<'_>, steps: [Step; N]) -> Result<()> {
+    /// Tells the steps where to find the cluster.
+    fn job(&'static self, steps: Vec<Step>) -> Job {
         // A task names its cluster itself, and its servers would take the variables for settings.
-        let steps = steps.map(|step| {
+        let steps = steps.into_iter().map(|step| {
             if step.has_harness {
                 step.with(self.name, |tests| self.describe_to(tests))
             } else {
                 step
             }
         });
-        if steps.iter().any(|step| runner.would_run(step)) {
-            wipe()?;
-            self.start()?;
-        }
+        Job::OnCluster(self, steps.collect())
+    }
+
+    /// Runs the steps on a new cluster, which is removed whatever their result.
+    pub(super) fn test(&self, runner: &TestRunner, steps: Vec<Step>) -> Result<()> {
+        wipe()?;
+        self.start()?;
+
         let tested = steps
             .into_iter()
             .try_for_each(|step| runner.run(step).map(drop));

@@ -3,42 +3,47 @@
 use std::fs;
 
 use anyhow::Result;
-use xtask::command::{binary, command, root};
+use xtask::command::{binary, root};
 
 use super::SIMULATION;
-use super::runner::TestRunner;
+use super::programs::Programs;
 use super::step::Step;
 
 /// The benchmarks of the embedded store that compile nothing.
 const BENCHMARKS: [&str; 5] = ["embedded", "outbound", "moving", "hostile", "soak"];
 
-/// Runs one command at a time, since each takes all processors.
-pub(super) fn benchmarks(runner: &TestRunner<'_>) -> Result<()> {
+/// A short run of each benchmark of the embedded store. Each takes all processors.
+pub(super) fn benchmarks(programs: &Programs) -> Result<Vec<Step>> {
     let bench = |name| lab(&["bench", name, "--quick", "--built"]);
+
+    let mut steps = vec![Step::tests(
+        programs.test("tools/lab", "lab")?,
+        &["--ignored"],
+    )?];
     for name in BENCHMARKS {
-        runner.run(bench(name)?)?;
+        steps.push(bench(name)?);
     }
     for name in ["crash", "mailboxes"] {
-        runner.run(bench(name)?.with_extra_time())?;
+        steps.push(bench(name)?.with_extra_time());
     }
-    Ok(())
+    Ok(steps)
 }
 
-/// Runs the simulation with each planted fault, at the lowest priority: it uses virtual time, so
-/// delays do no harm. Each fault is its own step, so an interruption loses only that fault's run.
-pub(super) fn plant_faults(runner: &TestRunner<'_>) -> Result<()> {
+/// The simulation with each planted fault. They share one build folder.
+pub(super) fn planted_faults() -> Result<Vec<Step>> {
+    let mut steps = Vec::new();
     for patch in fs::read_dir(root().join(SIMULATION).join("planted"))? {
-        let mut simulation = command("nice", &["-n", "19"]);
-        simulation.arg(binary("lab")?.get_program());
+        let mut simulation = binary("lab")?;
         simulation
             .args(["simulate", "--planted"])
             .args(patch?.path().file_stem());
         // Incremental compilation pays here: each fault changes only a few lines.
         simulation.env("CARGO_INCREMENTAL", "1");
 
-        runner.run(Step::task(simulation).in_background())?;
+        steps.push(Step::task(simulation).with_extra_time());
     }
-    Ok(())
+    steps.sort_by(|first, second| first.name.cmp(&second.name));
+    Ok(steps)
 }
 
 fn lab(words: &[&str]) -> Result<Step> {

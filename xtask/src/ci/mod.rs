@@ -1,26 +1,16 @@
-//! What CI runs. The core always runs to its end:
+//! Runs the tests of CI, in [`parts`] that each take about half an hour at most.
 //!
-//! 1. The checks of the sources, and `cargo test`.
-//! 2. The lints on all code, by building it.
-//! 3. A few seeds of the simulation, next to the store contract on one real node of Cassandra.
-//!
-//! The rest ends when the [`Budget`] is spent, and then counts as skipped:
-//!
-//! 4. The whole simulation, next to the other tests on one node.
-//! 5. The tests with real clients or as root, those of the tools, and short fuzzing.
-//!
-//! `--full` begins, after the build, with six nodes, Cassandra 4.1 and the benchmarks. It also adds
-//! other mail servers, the long tests in browsers, the package, the demo, released versions and
-//! planted faults. The [`Journal`] lets such a run continue after an interruption.
-//!
-//! In each step, a test that hangs is a failure: see `watchdog.rs`.
+//! A part is a fixed list of steps. All of them run, and a test that hangs is a failure: see
+//! `watchdog.rs`. The last lines name what has failed, also in earlier runs on the same sources.
 
-mod budget;
 mod clusters;
 mod contract;
-mod journal;
+mod coverage;
+mod failure_log;
 mod laboratory;
 mod local;
+pub(crate) mod parts;
+mod plan;
 mod process;
 mod product;
 mod programs;
@@ -37,9 +27,8 @@ use xtask::command::say;
 use xtask::setup::{self, Extent};
 
 use crate::check;
-use budget::Budget;
-use journal::Journal;
-use local::LocalTests;
+use failure_log::FailureLog;
+use parts::Part;
 use programs::Programs;
 use runner::TestRunner;
 
@@ -51,86 +40,53 @@ const BINARY: &str = "crates/cassmail";
 
 const SIMULATION: &str = "tools/simulation";
 
-/// Runs all steps, and ends with the number of tests that passed, failed and were skipped.
+/// Runs these parts, and ends with the number of tests that passed, failed and were skipped.
 ///
 /// # Errors
-/// When a check or a test failed. A skipped test is no failure.
-pub(crate) fn run(extent: Extent) -> Result<()> {
-    let budget = Budget::from_environment(extent)?;
-    let journal = match extent {
-        Extent::Ordinary => None,
-        Extent::Full => Journal::of_this_commit()?,
-    };
-    let runner = TestRunner::new(budget, journal.as_ref());
-    let done = run_steps(&runner, extent);
+/// When a check or a test failed, or a step could not be run.
+pub(crate) fn run(parts: &[Part]) -> Result<()> {
+    let runner = TestRunner::new(FailureLog::of_these_sources()?)?;
+    let extent = parts.iter().map(|part| part.extent()).max();
+    let extent = extent.unwrap_or(Extent::Ordinary);
+
+    let done = run_parts(&runner, parts, extent);
+
     setup::remind(extent);
-    if extent == Extent::Ordinary {
-        say(
-            "not run without --full: six nodes, other mail servers, the package, the demo, mixed \
-             versions, Cassandra 4.1, the long tests in browsers, benchmarks, planted faults",
-        );
-    }
-    conclude(&runner, done)?;
-    let complete = journal.filter(|_| !budget.is_over());
-    complete.map_or(Ok(()), Journal::remove)
-}
-
-fn run_steps(runner: &TestRunner<'_>, extent: Extent) -> Result<()> {
-    check::sources()?;
-    thread::scope(|scope| {
-        // Packages are fetched while the processors compile.
-        let installed = scope.spawn(|| setup::run(extent));
-        product::test(runner)?;
-        installed.join().expect("an installation does not panic")
-    })?;
-    let programs = Programs::build(runner)?;
-    contract::check(&programs)?;
-    clusters::install(runner, extent)?;
-    if extent == Extent::Ordinary {
-        return run_in_two_lanes(runner, &programs, extent);
-    }
-    thread::scope(|scope| {
-        let planted = scope.spawn(|| laboratory::plant_faults(runner));
-        // What ordinary runs leave out is the most likely to fail, and a fix starts a new journal.
-        clusters::on_six_nodes(runner, &programs)?;
-        clusters::on_version_4_1(runner, &programs)?;
-        laboratory::benchmarks(runner)?;
-        run_in_two_lanes(runner, &programs, extent)?;
-        planted.join().expect("a lane does not panic")
-    })
-}
-
-/// The tests with at most one node of Cassandra. Most of them wait more than they compute.
-fn run_in_two_lanes(runner: &TestRunner<'_>, programs: &Programs, extent: Extent) -> Result<()> {
-    let local = LocalTests::new(programs, extent)?;
-    thread::scope(|scope| {
-        let on_cassandra = scope.spawn(|| {
-            clusters::on_one_node(runner, programs)?;
-            if extent == Extent::Full {
-                clusters::with_released_versions(runner, programs)?;
-                clusters::with_encryption(runner, programs)?;
-                clusters::with_ldap(runner, programs)?;
-            }
-            local.run_remaining(runner)
-        });
-        local.run_remaining(runner)?;
-        on_cassandra.join().expect("a lane does not panic")
-    })
-}
-
-/// Names what failed once more, since a long output may be cut to its end.
-fn conclude(runner: &TestRunner<'_>, done: Result<()>) -> Result<()> {
-    let tally = runner.tally();
-    for failure in runner.failures() {
-        say(&format!("failed: {}", failure.trim_end()));
-    }
-    if tally.skipped > 0 {
-        say("left out: the tests that were skipped above");
-    }
-    say(&tally.line());
+    say(&runner.summary());
     done.context("not all tests could be run")?;
-    if tally.failed > 0 {
-        bail!("{} tests failed", tally.failed);
+    match runner.tally().failed {
+        0 => Ok(()),
+        failed => bail!("{failed} tests failed"),
+    }
+}
+
+fn run_parts(runner: &TestRunner, parts: &[Part], extent: Extent) -> Result<()> {
+    let has_ordinary_part = parts.contains(&Part::Ordinary);
+    if has_ordinary_part {
+        check::sources()?;
+    }
+
+    let programs = thread::scope(|scope| {
+        // Packages are fetched while the processors compile.
+        let installation = scope.spawn(|| setup::run(extent));
+        if has_ordinary_part {
+            product::test(runner)?;
+        }
+        let programs = Programs::build(runner)?;
+
+        let installed = installation.join().expect("an installation does not panic");
+        installed.map(|()| programs)
+    })?;
+    contract::check(&programs)?;
+    coverage::check(&programs)?;
+
+    for part in parts {
+        let began_at = runner.elapsed();
+        part.prepare(runner)?;
+        part.plan(&programs)?.run(runner)?;
+
+        let minutes = runner.elapsed().saturating_sub(began_at).as_secs() / 60;
+        say(&format!("the part {} has taken {minutes} min", part.name()));
     }
     Ok(())
 }

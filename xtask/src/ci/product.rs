@@ -12,13 +12,13 @@ use super::step::Step;
 ///
 /// # Errors
 /// When it does not compile, or a test fails or hangs.
-pub(super) fn test(runner: &TestRunner<'_>) -> Result<()> {
+pub(super) fn test(runner: &TestRunner) -> Result<()> {
     // Apart from the tests, since a long build is no hang.
     let built = runner.prepare(linting_cargo(&["test", "--no-run"]), Duration::MAX)?;
     built.check("the product does not compile")?;
     let tally = runner.run(Step {
         has_harness: true,
-        ..Step::task(linting_cargo(&["test"])).in_core()
+        ..Step::task(linting_cargo(&["test"]))
     })?;
     ensure!(tally.failed == 0, "cargo test failed");
     Ok(())

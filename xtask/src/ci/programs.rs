@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, bail};
 use serde_json::Value;
 use xtask::command::{cargo, output, root, say};
 
+use super::coverage::TestId;
 use super::runner::TestRunner;
 use crate::check::ALL_TARGETS;
 
@@ -49,7 +50,7 @@ impl Programs {
     ///
     /// # Errors
     /// Something does not compile, or a lint has a finding.
-    pub(super) fn build(runner: &TestRunner<'_>) -> Result<Self> {
+    pub(super) fn build(runner: &TestRunner) -> Result<Self> {
         let mut programs = Self::default();
         for targets in ALL_TARGETS {
             let mut command = linting_cargo(&["build", "--workspace"]);
@@ -104,6 +105,16 @@ impl Programs {
 }
 
 impl TestProgram {
+    /// Its folder and target, as steps are named.
+    pub(super) fn name(&self) -> String {
+        format!("{} {}", self.folder, self.target)
+    }
+
+    /// Whether `cargo test` runs it.
+    pub(super) fn is_in_cargo_test(&self) -> bool {
+        self.folder.starts_with("crates/") && !self.needs_cluster
+    }
+
     /// The command that runs its tests.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.executable);
@@ -125,6 +136,19 @@ impl TestProgram {
             .lines()
             .filter_map(|line| line.strip_suffix(": test"));
         Ok(names.map(str::to_owned).collect())
+    }
+
+    /// The tests that run with these filters. The harness also lists those that it would ignore.
+    ///
+    /// # Errors
+    /// It cannot be run.
+    pub(super) fn selected(&self, filters: &[&str]) -> Result<Vec<TestId>> {
+        let mut names = self.names(filters)?;
+        if !filters.contains(&"--ignored") && !filters.contains(&"--include-ignored") {
+            let ignored = self.names(&["--ignored"])?;
+            names.retain(|name| !ignored.contains(name));
+        }
+        Ok(names.into_iter().map(|name| (self.name(), name)).collect())
     }
 }
 

@@ -13,16 +13,20 @@ use super::runner::TestRunner;
 /// The commits of the last two releases, 0.4.0 and 0.5.0, from which a rolling upgrade is tested.
 pub(super) const COMMITS: [&str; 2] = ["4371a68d", "92266123"];
 
-/// Where the binary of a commit is after [`build`].
+/// Where the binary of a commit is after [`build_all`].
 pub(super) fn binary(commit: &str) -> PathBuf {
     root().join("target/released").join(commit).join("cassmail")
 }
 
-/// Builds the binary of a commit, unless it is there.
+/// Builds the binaries that are missing.
 ///
 /// # Errors
-/// The commit is missing in the clone, or the build fails.
-pub(super) fn build(runner: &TestRunner<'_>, commit: &str) -> Result<()> {
+/// A commit is missing in the clone, or its build fails.
+pub(super) fn build_all(runner: &TestRunner) -> Result<()> {
+    COMMITS.iter().try_for_each(|commit| build(runner, commit))
+}
+
+fn build(runner: &TestRunner, commit: &str) -> Result<()> {
     let binary = binary(commit);
     if binary.is_file() {
         return Ok(());

@@ -6,20 +6,18 @@ use std::time::Duration;
 use anyhow::Result;
 use xtask::command::show;
 
+use super::coverage::TestId;
 use super::programs::TestProgram;
 
-/// The unit that CI runs, reports and records in its journal.
+/// The unit that CI runs and reports.
 #[derive(Debug)]
 pub(super) struct Step {
-    /// The step's key in the journal, so it must be unique in a run of CI.
     pub(super) name: String,
     pub(super) command: Command,
     /// Whether the program prints a result for each test. Otherwise its exit code is the result.
     pub(super) has_harness: bool,
-    /// The number of tests that count as skipped if the step does not run.
-    pub(super) test_count: usize,
-    /// Whether the step also runs when the time budget is spent.
-    pub(super) is_core: bool,
+    /// The tests that the harness will run.
+    pub(super) tests: Vec<TestId>,
     /// Added to the time for which the step may show no progress.
     pub(super) extra_time: Duration,
 }
@@ -30,9 +28,7 @@ impl Step {
     /// # Errors
     /// The program cannot list its tests.
     pub(super) fn tests(program: &TestProgram, filters: &[&str]) -> Result<Self> {
-        let name = [&[&*program.folder, &*program.target], filters]
-            .concat()
-            .join(" ");
+        let name = [&[&*program.name()], filters].concat().join(" ");
         let mut command = program.command();
         command.args(filters);
 
@@ -40,13 +36,12 @@ impl Step {
             name,
             command,
             has_harness: true,
-            test_count: program.names(filters)?.len(),
-            is_core: false,
+            tests: program.selected(filters)?,
             extra_time: Duration::ZERO,
         })
     }
 
-    /// A step for each test that the filters select, so that the journal records each of them.
+    /// A step for each test that the filters select.
     ///
     /// # Errors
     /// The program cannot list its tests.
@@ -64,27 +59,14 @@ impl Step {
             name: show(&command),
             command,
             has_harness: false,
-            test_count: 1,
-            is_core: false,
+            tests: Vec::new(),
             extra_time: Duration::ZERO,
         }
-    }
-
-    /// Makes the step a part of the core, which also runs when the time budget is spent.
-    pub(super) fn in_core(mut self) -> Self {
-        self.is_core = true;
-        self
     }
 
     /// Gives the step time for an optimized build of its own, or for a very long test.
     pub(super) fn with_extra_time(mut self) -> Self {
         self.extra_time = Duration::from_hours(1);
-        self
-    }
-
-    /// Gives a step of the lowest priority the time to wait until all others have ended.
-    pub(super) fn in_background(mut self) -> Self {
-        self.extra_time = Duration::from_hours(6);
         self
     }
 

@@ -2,14 +2,12 @@
 
 use std::ops::AddAssign;
 
-use serde::{Deserialize, Serialize};
-
 /// How many tests ended how.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Tally {
     pub(super) passed: usize,
     pub(super) failed: usize,
-    /// Left out: the time was over, or something is missing.
+    /// Left out: something is missing, or the program has died.
     pub(super) skipped: usize,
 }
 
@@ -44,13 +42,6 @@ impl Tally {
             passed: passed - untried,
             failed,
             skipped: unfinished + untried,
-        }
-    }
-
-    pub(super) fn skipped(number: usize) -> Self {
-        Self {
-            skipped: number,
-            ..Self::default()
         }
     }
 

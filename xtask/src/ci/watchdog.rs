@@ -1,26 +1,12 @@
-//! Decides from the output of a test program when it is stopped, and whether that is a failure.
-//!
-//! The end of the budget must not hide a hang. So a program is stopped for the budget only when it
-//! has just shown progress, and no test is left that was already slow when the budget ended.
+//! Decides from the output of a test program whether it hangs.
 
 use std::time::Duration;
 
-use super::tally::failed_test;
-
-/// Maximum time without the result of a test. The longest test waits for ten minutes.
+/// Maximum time without the result of a test.
 pub(super) const HANG_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The prefix of a line by which a long test reports progress. The test's name follows.
 const PROGRESS_PREFIX: &str = "progress: ";
-
-/// Why a program is stopped.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Stop {
-    /// The program's remaining tests count as skipped.
-    BudgetSpent,
-    /// The program hangs, which is a failure. These tests have no result.
-    Hang(Vec<String>),
-}
 
 /// Follows one program. All times are since its start.
 #[derive(Debug, Default)]
@@ -30,18 +16,6 @@ pub(super) struct Watchdog {
     last_progress: Duration,
     /// The running tests that the harness has called slow, which it does after a minute.
     slow_tests: Vec<String>,
-    /// `None` until the budget is spent.
-    overtime: Option<Overtime>,
-    /// Whether a test has failed. The harness prints the reason only when the program ends.
-    has_failure: bool,
-}
-
-/// The time after the end of the budget.
-#[derive(Debug)]
-struct Overtime {
-    start: Duration,
-    /// The tests that were slow at `start`, and have shown no progress since.
-    stalled_tests: Vec<String>,
 }
 
 impl Watchdog {
@@ -52,51 +26,39 @@ impl Watchdog {
         }
     }
 
-    /// Reads the new lines of the output so far. Returns `None` while the program may continue.
-    pub(super) fn check(
-        &mut self,
-        output: &[String],
-        now: Duration,
-        is_budget_spent: bool,
-    ) -> Option<Stop> {
+    /// Reads the new lines of the output so far, and returns whether the program hangs.
+    pub(super) fn finds_hang(&mut self, output: &[String], now: Duration) -> bool {
         for line in &output[self.lines_read..] {
             self.read(line, now);
         }
         self.lines_read = output.len();
 
-        if now >= self.last_progress + self.timeout {
-            return Some(Stop::Hang(self.slow_tests.clone()));
-        }
-        if !is_budget_spent {
-            return None;
-        }
+        now >= self.last_progress + self.timeout
+    }
 
-        let overtime = self.overtime.get_or_insert_with(|| Overtime {
-            start: now,
-            stalled_tests: self.slow_tests.clone(),
-        });
-        let has_timed_out = now >= overtime.start + self.timeout;
-        if !overtime.stalled_tests.is_empty() {
-            return has_timed_out.then(|| Stop::Hang(overtime.stalled_tests.clone()));
-        }
+    /// Says which tests of a stopped program have no result.
+    ///
+    /// With one thread, the harness reports no slow tests, but prints `test a::b ... ` before it
+    /// runs the test. The last line then names the test that was running.
+    pub(super) fn describe_hang(self, output: &[String]) -> String {
+        let unfinished_line = output.last().filter(|line| line.ends_with(" ... "));
 
-        let has_progressed = self.last_progress > overtime.start;
-        (has_timed_out || (has_progressed && !self.has_failure)).then_some(Stop::BudgetSpent)
+        let mut tests = self.slow_tests;
+        tests.extend(unfinished_line.and_then(|line| finished_test(line).map(str::to_owned)));
+
+        let minutes = self.timeout.as_secs() / 60;
+        tests.insert(0, format!("no result for {minutes} minutes"));
+        tests.join(": ")
     }
 
     fn read(&mut self, line: &str, now: Duration) {
-        self.has_failure |= failed_test(line).is_some();
-
         self.slow_tests.extend(slow_test(line).map(str::to_owned));
         let finished_name = finished_test(line);
         self.slow_tests
             .retain(|test| Some(&**test) != finished_name);
 
-        if let Some(name) = finished_name.or_else(|| line.strip_prefix(PROGRESS_PREFIX)) {
+        if finished_name.is_some() || line.starts_with(PROGRESS_PREFIX) {
             self.last_progress = now;
-            if let Some(overtime) = &mut self.overtime {
-                overtime.stalled_tests.retain(|test| test != name);
-            }
         }
     }
 }
@@ -110,10 +72,7 @@ fn slow_test(line: &str) -> Option<&str> {
 }
 
 /// The name in `test a::b ... ok`.
-///
-/// With one thread, the harness reports no slow tests, but prints `test a::b ... ` before it runs
-/// the test. The last line of a stopped program then names the test that was running.
-pub(super) fn finished_test(line: &str) -> Option<&str> {
+fn finished_test(line: &str) -> Option<&str> {
     let (name, _) = line.strip_prefix("test ")?.split_once(" ... ")?;
     Some(name.trim_end_matches(" - should panic"))
 }
@@ -125,45 +84,32 @@ mod tests {
     const SLOW: &str = "test a has been running for over 60 seconds";
 
     /// When and why a program is stopped that prints each line in the given minute.
-    fn stop(lines: &[(u64, &str)], budget: u64) -> (u64, Stop) {
+    fn hang(lines: &[(u64, &str)]) -> (u64, String) {
         let mut watchdog = Watchdog::new(HANG_TIMEOUT);
         let mut output = Vec::new();
 
-        (0..100)
-            .find_map(|minute| {
-                let new_lines = lines.iter().filter(|(at, _)| *at == minute);
-                output.extend(new_lines.map(|(_, line)| (*line).to_owned()));
-                let stop =
-                    watchdog.check(&output, Duration::from_mins(minute), minute >= budget)?;
-                Some((minute, stop))
-            })
-            .unwrap()
+        let minute = (0..100).find(|&minute| {
+            let new_lines = lines.iter().filter(|(at, _)| *at == minute);
+            output.extend(new_lines.map(|(_, line)| (*line).to_owned()));
+            watchdog.finds_hang(&output, Duration::from_mins(minute))
+        });
+        (minute.unwrap(), watchdog.describe_hang(&output))
     }
 
     #[test]
-    fn a_test_that_hangs_is_named_whenever_the_budget_ends() {
+    fn a_test_that_hangs_is_named() {
         let lines = [(1, SLOW), (10, "test b ... ok"), (20, "other output")];
-        for budget in 1..100 {
-            let hang = Stop::Hang(vec!["a".to_owned()]);
-            assert_eq!(stop(&lines, budget), (25.min(budget + 15), hang));
-        }
+        assert_eq!(hang(&lines), (25, "no result for 15 minutes: a".to_owned()));
     }
 
     #[test]
-    fn after_the_budget_a_slow_test_may_finish_or_show_progress() {
-        for line in [
-            "test a ... ok",
-            "test a - should panic ... ok",
-            "progress: a",
+    fn a_slow_test_may_finish_or_show_progress() {
+        for (line, description) in [
+            ("test a ... ok", "no result for 15 minutes"),
+            ("test a - should panic ... ok", "no result for 15 minutes"),
+            ("progress: a", "no result for 15 minutes: a"),
         ] {
-            let lines = [(1, SLOW), (6, "test b ... ok"), (9, line)];
-            assert_eq!(stop(&lines, 5), (9, Stop::BudgetSpent), "{line}");
+            assert_eq!(hang(&[(1, SLOW), (9, line)]), (24, description.to_owned()));
         }
-    }
-
-    #[test]
-    fn after_the_budget_a_program_with_a_failure_gets_time_to_explain_it() {
-        let lines = [(1, "test a ... FAILED"), (10, "test b ... ok")];
-        assert_eq!(stop(&lines, 5), (20, Stop::BudgetSpent));
     }
 }

@@ -59,7 +59,7 @@ const CLIENTS: [(&str, &str); 33] = [
     ("ls /usr/lib/*/faketime/libfaketime.so.1", "libfaketime"),
 ];
 
-/// What only the tests of `--full` need, in the form of [`CLIENTS`].
+/// What only the tests of the package need, in the form of [`CLIENTS`].
 const SYSTEM_TOOLS: [(&str, &str); 3] = [
     ("command -v ip", "iproute2"),
     ("command -v mandb", "man-db"),
@@ -67,7 +67,7 @@ const SYSTEM_TOOLS: [(&str, &str); 3] = [
 ];
 
 /// Which tests are going to run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// The tests of `cargo xtask ci`.
     Ordinary,

@@ -45,7 +45,7 @@ async fn pass(sides: [&Side; 2], time: Duration) {
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn after_an_hour_a_data_center_continues_the_queue_of_one_that_is_cut_off() {
     let mut cluster = DisturbedCluster::named().await;
     let [near, far] = cluster.sides().await;

@@ -1,6 +1,6 @@
 //! Faults in a real cluster of two data centers, with a server in each of them.
 //!
-//! They take long; `cargo xtask ci --full` runs them. To run some alone, start a cluster that
+//! They take long; `cargo xtask ci faults` runs them. To run some alone, start a cluster that
 //! nothing else uses, and name its net:
 //!
 //! ```text
@@ -176,14 +176,14 @@ async fn cut_and_heal(cluster: &mut DisturbedCluster, test: &str) {
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn while_a_data_center_is_cut_off_both_sides_go_on_and_agree_when_it_is_back() {
     let mut cluster = DisturbedCluster::named().await;
     Box::pin(cut_and_heal(&mut cluster, "cut")).await;
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn mail_acknowledged_during_a_cut_is_healed_without_hints() {
     let mut cluster = DisturbedCluster::named().await;
     cluster.without_hints().await;
@@ -246,7 +246,7 @@ async fn until_calm(sides: &[Side; 2], ledgers: &mut [Ledger; 2], [a, _]: [Accou
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn a_node_lost_in_each_data_center_costs_nothing_but_time() {
     let mut cluster = DisturbedCluster::named().await;
     let sides = cluster.sides().await;
@@ -341,21 +341,21 @@ enum LossKind {
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn a_data_center_without_a_quorum_accepts_nothing_and_says_so_until_it_is_back() {
     let mut cluster = DisturbedCluster::named().await;
     lose_a_quorum(&mut cluster, "2,3", LossKind::Killed).await;
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn a_data_center_that_is_paused_is_said_to_be_unreachable_until_it_is_back() {
     let mut cluster = DisturbedCluster::named().await;
     lose_a_quorum(&mut cluster, "dc1", LossKind::Paused).await;
 }
 
 #[tokio::test]
-#[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+#[ignore = "needs two data centers for itself: cargo xtask ci faults"]
 async fn a_data_center_that_was_killed_is_said_to_be_unreachable_until_it_is_back() {
     let mut cluster = DisturbedCluster::named().await;
     lose_a_quorum(&mut cluster, "1,2,3", LossKind::Killed).await;

@@ -18,7 +18,7 @@ macro_rules! tests {
         const FACTS: &[Fact] = &[$(|stage| Box::pin(facts::$fact(stage))),+];
 
         $(#[test]
-        #[ignore = "needs two data centers for itself: cargo xtask ci --full"]
+        #[ignore = "needs two data centers for itself: cargo xtask ci faults"]
         fn $fact() {
             let index = NAMES.iter().position(|name| *name == stringify!($fact));
             assert!(RESULTS[index.expect("its name")], "see the output of the first test");

@@ -2,7 +2,7 @@
 //!
 //! [`site`] is a server with its surroundings and a browser, [`content`] fills it, [`crawl`] finds
 //! its pages, and [`checks`] has what holds for each of them. The ignored tests take long together,
-//! and run in `cargo xtask ci --full`.
+//! and run in `cargo xtask ci browsers`.
 
 mod checks;
 mod content;
