@@ -12,8 +12,10 @@
 //! | who gets a vacation reply? | `smtp/vacation.rs`, `inbound/vacation_reply.rs` |
 //! | where do notices to administrators go? | `notices.rs` |
 //! | what becomes of mail from `sendmail`? | `pickup/` |
+//! | where is mail removed? | `mailbox/listing.rs` |
 //! | which messages does POP3 leave out? | `pop3/unreadable.rs` |
 //! | who gets a surrogate? | `surrogate.rs` |
+//! | where does a session log in? | `login/session_login.rs` |
 //! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
 //! | when is LDAP asked? | `login/by_ldap.rs`, `login/ldap/cache.rs` |
 //! | what ends a session whose login was revoked? | `login/open_logins.rs` |
@@ -43,6 +45,7 @@ mod events;
 mod import;
 mod inbound;
 mod login;
+mod mailbox;
 mod notices;
 mod old_server;
 mod pickup;

@@ -11,10 +11,12 @@ use cassmail_mail::{AccountId, MaildropEntry};
 use cassmail_store::sets::{
     ImportDigest, ImportOrigin, ImportedMessages, import_origins, remove_import_origins,
 };
-use cassmail_store::{Store, StoreResult, Timeout};
+use cassmail_store::{StoreResult, Timeout};
 
 use super::inventory::stored_header;
-use super::removals::digest;
+use crate::administration::Administration;
+use crate::mailbox::{Removal, import_digest};
+use crate::policy::quota::QuotaLimits;
 
 /// How long the store may take to remove the hidden messages.
 const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
@@ -22,16 +24,22 @@ const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 /// Removes the messages that a listing hides behind another one with their unique ID, and the
 /// origins that may be wrong. Returns the number of these messages.
 pub(super) async fn resolve(
-    store: &dyn Store,
+    administration: &Administration,
     account: AccountId,
+    limits: QuotaLimits,
     imported: &ImportedMessages,
 ) -> StoreResult<usize> {
-    let entries = store.list(account).await?;
+    let store = &*administration.store;
+    let mut listing = administration
+        .mailboxes()
+        .list_stored(account, limits)
+        .await?;
+
     let header = |entry| stored_header(store, account, entry);
     let mut listed: HashMap<ImportDigest, &MaildropEntry> = HashMap::new();
     let (mut hidden, mut shared) = (Vec::new(), BTreeSet::new());
-    for entry in &entries {
-        let Some(id) = digest(account, entry) else {
+    for entry in listing.entries() {
+        let Some(id) = import_digest(account, entry) else {
             continue;
         };
         let first = *listed.entry(id).or_insert(entry);
@@ -43,6 +51,7 @@ pub(super) async fn resolve(
             shared.insert(id);
         }
     }
+
     let origins = import_origins(store, account).await?;
     let (mut wrong, mut rest) = (Vec::new(), &origins[..]);
     while let Some(&ImportOrigin { message: id, .. }) = rest.first() {
@@ -64,9 +73,12 @@ pub(super) async fn resolve(
     if !wrong.is_empty() {
         remove_import_origins(store, account, &wrong).await?;
     }
+
     let number = hidden.len();
     if number > 0 {
-        let _removed = store.remove(account, hidden, REMOVAL_TIMEOUT).await?;
+        let _removed = listing
+            .remove(&hidden, Removal::Withdrawal, REMOVAL_TIMEOUT)
+            .await?;
     }
     Ok(number)
 }

@@ -13,7 +13,6 @@ mod from_trash;
 mod inventory;
 mod matching;
 mod order;
-mod removals;
 mod repair;
 mod restore;
 mod source;
@@ -34,8 +33,8 @@ use cassmail_store::sets::{
 };
 use cassmail_store::traces::EventKind;
 
-use crate::administration::mail::Removal;
 use crate::administration::{AdminResult, Administration, AdministrationError};
+use crate::mailbox::{Removal, import_digest};
 use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
@@ -43,7 +42,6 @@ pub use from_server::{ImportSink, ServerImport, unique_ids};
 pub use from_trash::{TrashRestore, TrashRestoreReport};
 use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
-pub(crate) use removals::{ListedImports, list_mailbox};
 pub use restore::{BackupMessage, RestoreOutcome, RestoreRequest};
 pub use source::{OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source};
 pub(crate) use target::ImportTarget;
@@ -147,9 +145,9 @@ impl Importer {
     pub async fn begin(&self, address: &Address, old: &OldMailbox) -> AdminResult<ImportPlan> {
         let (account, profile, _) = self.administration.account(address).await?;
         let store = &*self.administration.store;
-        let (_, entries) = self.administration.contents(address).await?;
+        let (quota_usage, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.record_imported(address, &entries).await?;
-        collisions::resolve(store, account, &imported).await?;
+        collisions::resolve(&self.administration, account, quota_usage.limits, &imported).await?;
         let origins = import_origins(store, account).await?;
         let here = Inventory::new(store, account, &entries, imported, origins);
         let found = matching::compare(here, old, profile.awaits_import).await?;
@@ -235,7 +233,7 @@ impl Importer {
         let (quota_usage, entries) = self.administration.contents(address).await?;
         let (all, imported) = self.record_imported(address, &entries).await?;
         let (account, mut profile, _) = self.administration.account(address).await?;
-        if collisions::resolve(&*self.administration.store, account, &all).await? > 0 {
+        if collisions::resolve(&self.administration, account, quota_usage.limits, &all).await? > 0 {
             return Err(AdministrationError::ConcurrentImport(address.clone()));
         }
         self.record_headers(account, &entries).await?;
@@ -270,7 +268,7 @@ impl Importer {
         found.extend(
             entries
                 .iter()
-                .filter_map(|entry| removals::digest(account, entry)),
+                .filter_map(|entry| import_digest(account, entry)),
         );
         found.retain(|digest| !imported.contains(digest));
         if found.is_empty() {

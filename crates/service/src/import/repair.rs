@@ -8,7 +8,7 @@ use cassmail_store::{ErrorKind, StoreError};
 
 use super::Importer;
 use crate::administration::AdminResult;
-use crate::administration::mail::Removal;
+use crate::mailbox::Removal;
 use crate::trial_read::read_to_end;
 
 /// The time of receipt for the copy of a damaged message. It is later than that of the damaged

@@ -12,16 +12,16 @@ use cassmail_store::encryption::{KeyId, KeyState, Keyring};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
 use cassmail_store::{
-    BodyReader, ErrorKind, MailboxView, ReadScope, Store, StoreError, StoreFuture, StoreResult,
+    BodyReader, ErrorKind, ReadScope, Store, StoreError, StoreFuture, StoreResult,
 };
 use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 
-use super::removals::digest;
+use super::Importer;
 use super::repair::replacement_time;
-use super::{Importer, list_mailbox};
 use crate::administration::mail::MessageSummary;
 use crate::administration::{AdminResult, AdministrationError};
+use crate::mailbox::{import_digest, list_backup};
 use crate::trial_read::{read_first_piece, read_to_end};
 
 /// Messages that are made durable at once.
@@ -90,7 +90,7 @@ impl Importer {
         request: &RestoreRequest,
     ) -> AdminResult<Vec<BackupMessage>> {
         let account = self.account_in(backup, address, request).await?;
-        let mut saved = list_mailbox(backup, None, account, MailboxView::default()).await?;
+        let mut saved = list_backup(backup, account).await?;
         let mut trashed = HashMap::new();
         if request.with_trash {
             for entry in trash_pages(backup, account).try_concat().await? {
@@ -133,7 +133,7 @@ impl Importer {
             entries
                 .iter()
                 .chain(saved)
-                .filter_map(|entry| digest(account, entry)),
+                .filter_map(|entry| import_digest(account, entry)),
         );
 
         let listed = entries.iter().map(|entry| (entry.uidl(), entry)).collect();

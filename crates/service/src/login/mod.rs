@@ -4,6 +4,8 @@
 //! then with its SCRAM keys or its password hash. A SCRAM proof is verified with the stored keys of
 //! both, which costs two hashes each; a token with the keys of its issuer. All refusals take the
 //! same time and read the same. Accounts whose password is in LDAP take the way of `by_ldap`.
+//!
+//! Sessions log in through [`SessionLogin`].
 
 pub(crate) mod app_password;
 mod by_ldap;
@@ -17,6 +19,7 @@ pub(crate) mod open_logins;
 pub(crate) mod password;
 mod password_cache;
 pub(crate) mod salt;
+mod session_login;
 pub(crate) mod throttle;
 mod turns;
 mod upgrades;
@@ -46,6 +49,7 @@ use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords, WaitingClient, is_ambiguous_match};
 pub(crate) use password_cache::PasswordCache;
+pub(crate) use session_login::SessionLogin;
 use throttle::{
     AttemptOutcome, LoginThrottle, ThrottleKey, ThrottleOptions, Throttled, ThrottledName,
 };
@@ -385,7 +389,7 @@ impl Logins {
     }
 
     /// Watches the login of a session, so that the session ends when the login is revoked.
-    pub(crate) fn open(&self, user: &LoggedIn) -> OpenLogin {
+    fn open(&self, user: &LoggedIn) -> OpenLogin {
         self.sessions.open(user.id, user.basis)
     }
 

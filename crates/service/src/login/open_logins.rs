@@ -74,7 +74,7 @@ struct LoginState {
 }
 
 /// The login of one session, which is checked until this is dropped.
-pub(crate) struct OpenLogin {
+pub(super) struct OpenLogin {
     all: Arc<OpenLogins>,
     key: LoginKey,
     state: Arc<LoginState>,
@@ -183,8 +183,8 @@ impl OpenLogins {
 }
 
 impl OpenLogin {
-    /// Implements [`Handler::poll_revoked`](cassmail_wire::Handler::poll_revoked).
-    pub(crate) fn poll_revoked(&self, cx: &Context<'_>) -> Poll<()> {
+    /// Ready once after each check that has found the login revoked.
+    pub(super) fn poll_revoked(&self, cx: &Context<'_>) -> Poll<()> {
         self.state.session.register(cx.waker());
         if self.state.is_revoked.swap(false, Ordering::Acquire) {
             Poll::Ready(())

@@ -4,7 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use cassmail_mail::AccountId;
+use cassmail_wire::Peer;
 use parking_lot::Mutex;
+
+use crate::events::{Event, Events};
+use crate::login::LoggedIn;
 
 /// The number of sessions of each account in this process. It only has accounts with open sessions.
 #[derive(Debug, Default)]
@@ -17,7 +21,31 @@ pub(crate) struct SessionGuard {
     account: AccountId,
 }
 
+/// An account has as many sessions as it may have.
+#[derive(Debug)]
+pub(crate) struct TooManySessions;
+
 impl SessionCounter {
+    /// Counts the session of a user, or reports that their account has `max_sessions` already. A
+    /// peer that is exempt from limits is not counted, and gets no guard.
+    pub(crate) fn admit(
+        self: &Arc<Self>,
+        peer: &Peer,
+        user: &LoggedIn,
+        max_sessions: usize,
+        events: &Events,
+    ) -> Result<Option<SessionGuard>, TooManySessions> {
+        if peer.source.is_exempt() {
+            return Ok(None);
+        }
+
+        let Some(guard) = self.begin(user.id, max_sessions) else {
+            events.emit(peer, Event::TooManySessions(Some(&user.address)));
+            return Err(TooManySessions);
+        };
+        Ok(Some(guard))
+    }
+
     /// Counts a session, if the account has fewer than `max_sessions`.
     pub(crate) fn begin(
         self: &Arc<Self>,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Directory;
-use cassmail_mail::{AccountId, Clock, Domain, MessageId, Moment, Removed};
+use cassmail_mail::{Clock, Domain, Moment};
 use cassmail_store::trash::{TrashTimes, trash_days};
-use cassmail_store::{Store, StoreResult, Timeout};
+use cassmail_store::{Store, StoreResult};
 use parking_lot::Mutex;
 
 use crate::policy::retention::TrustedClock;
@@ -23,7 +23,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(8);
 /// How long a removal waits for the store before it uses expired cached days.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Removes messages for their owners.
+/// Knows for how long the trash of each domain keeps messages.
 pub(crate) struct TrashPolicy {
     store: Arc<dyn Store>,
     directory: Directory,
@@ -57,25 +57,19 @@ impl TrashPolicy {
         }
     }
 
-    /// Removes messages. Fails and leaves them in the mailbox if the days were never read.
-    pub(crate) async fn remove(
-        &self,
-        account: AccountId,
-        domain: &Domain,
-        ids: Vec<MessageId>,
-        timeout: Timeout,
-    ) -> StoreResult<Removed> {
+    /// The times in the trash for messages of a domain that are removed now; none if its trash is
+    /// off. Fails if the days were never read.
+    pub(crate) async fn times_for(&self, domain: &Domain) -> StoreResult<Option<TrashTimes>> {
         let days @ 1.. = self.days_of(domain).await? else {
-            return self.store.remove(account, ids, timeout).await;
+            return Ok(None);
         };
 
         let removed_at = self.trusted_clock.message_time();
         let kept_until = removed_at.after(duration_of(days));
-        let times = TrashTimes {
+        Ok(Some(TrashTimes {
             removed_at,
             kept_until,
-        };
-        self.store.trash(account, ids, times, timeout).await
+        }))
     }
 
     /// For how many days the trash keeps the messages of a domain.

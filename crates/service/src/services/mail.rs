@@ -12,6 +12,7 @@ use crate::import::Importer;
 use crate::login::login_delay::LoginDelay;
 use crate::login::password::PasswordError;
 use crate::login::{LoginParts, Logins};
+use crate::mailbox::{MailboxParts, Mailboxes};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::rate_limits::RateLimits;
@@ -126,18 +127,30 @@ fn pop3_service(
     old_mailboxes: Arc<OldMailboxes>,
     options: &Pop3Options,
 ) -> Arc<Pop3Service> {
+    let events = events(shared, Protocol::Pop3);
+    let policies = Arc::new(AccountPolicies::new(
+        options.retention.clone(),
+        shared.directory.clone(),
+    ));
+    let mailbox_parts = Arc::new(MailboxParts {
+        mailboxes: Mailboxes::new(shared.store.clone(), shared.quotas.clone()),
+        trash: shared.trash.clone(),
+        policies: policies.clone(),
+        old_mailboxes: old_mailboxes.clone(),
+        clock: shared.clock.clone(),
+        events: events.clone(),
+    });
+
     Arc::new(Pop3Service {
-        events: events(shared, Protocol::Pop3),
-        store: shared.store.clone(),
+        events,
         logins,
-        quotas: shared.quotas.clone(),
+        mailbox_parts,
         clock: shared.clock.clone(),
         login_delay: options.login_delay.map(LoginDelay::new),
-        policies: AccountPolicies::new(options.retention.clone(), shared.directory.clone()),
+        policies,
         old_mailboxes,
         session_counter: Arc::default(),
         options: options.clone(),
-        trash: shared.trash.clone(),
         unreadable: Arc::new(UnreadableMail::new(
             shared.store.clone(),
             shared.clock.clone(),
@@ -145,13 +158,13 @@ fn pop3_service(
     })
 }
 
-fn events(shared: &SharedParts, protocol: Protocol) -> Events {
-    Events {
+fn events(shared: &SharedParts, protocol: Protocol) -> Arc<Events> {
+    Arc::new(Events {
         protocol,
         clock: shared.clock.clone(),
         metrics: shared.metrics.clone(),
         recorder: shared.recorder.clone(),
         activity: shared.activity.clone(),
         rejections: parking_lot::Mutex::default(),
-    }
+    })
 }

@@ -16,7 +16,6 @@ use cassmail_smtp::server::{
 use cassmail_store::directory::{AliasSenders, LoginService, SendingLimits};
 use cassmail_store::{ErrorKind, Health, Reason, StoreError, Timeout, delivered_size};
 use cassmail_telemetry::Limit;
-use cassmail_wire::sasl::scram::ScramStart;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Peer};
 
@@ -26,10 +25,9 @@ use super::transaction::{AcceptedRecipient, OutgoingMessage, Transaction, incomi
 use super::without_login::{RateUsage, WithoutLogin};
 use super::{SmtpService, copies};
 use crate::events::Event;
-use crate::login::open_logins::OpenLogin;
-use crate::login::{LoggedIn, LoginFailure, NameLookup};
+use crate::login::{LoggedIn, SessionLogin};
 use crate::policy::rate_limits::MailSource;
-use crate::policy::session_count::SessionGuard;
+use crate::policy::session_count::{SessionGuard, TooManySessions};
 use crate::smtp::message::IncomingMessage;
 
 impl SmtpService {
@@ -38,11 +36,14 @@ impl SmtpService {
         SmtpHandler {
             service: Arc::clone(self),
             peer,
+            login: SessionLogin::new(
+                self.logins.clone(),
+                self.events.clone(),
+                LoginService::Submission,
+            ),
             without_login: WithoutLogin::default(),
             account: None,
             session_guard: None,
-            scram_lookup: None,
-            open_login: None,
             sending_limits: SendingLimits::default(),
             rate_usage: RateUsage::default(),
             is_loopback: false,
@@ -66,13 +67,12 @@ impl SmtpService {
 pub struct SmtpHandler {
     pub(super) service: Arc<SmtpService>,
     pub(super) peer: Peer,
+    login: SessionLogin,
     pub(super) without_login: WithoutLogin,
     /// The account that has logged in. Its address may change while the session is open.
     pub(super) account: Option<AccountId>,
     /// Held while a user is logged in.
     session_guard: Option<SessionGuard>,
-    scram_lookup: Option<Box<NameLookup>>,
-    open_login: Option<OpenLogin>,
     /// The limits of the account, as they were at MAIL.
     sending_limits: SendingLimits,
     pub(super) rate_usage: RateUsage,
@@ -93,7 +93,9 @@ impl Handler for SmtpHandler {
     async fn answer(&mut self, question: Question) -> Answer {
         self.refused = None;
         match question {
-            Question::StartScram(user) => Answer::StartScram(self.start_scram(&user).await),
+            Question::StartScram(user) => {
+                Answer::StartScram(self.login.start_scram(&self.peer, &user).await)
+            }
             Question::LogIn(attempt) => Answer::LogIn(self.log_in(attempt).await),
             Question::Sender(sender) => Answer::Sender(self.open(sender).await),
             Question::Recipient(recipient, options) => {
@@ -118,9 +120,7 @@ impl Handler for SmtpHandler {
     }
 
     fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.open_login
-            .as_ref()
-            .map_or(Poll::Pending, |login| login.poll_revoked(cx))
+        self.login.poll_revoked(cx)
     }
 
     fn note(&mut self, note: Note) {
@@ -144,11 +144,6 @@ impl SmtpHandler {
         self.service.events.emit(&self.peer, event);
     }
 
-    fn refuse_login(&self, user: &str, failure: &LoginFailure) -> LoginRefusal {
-        let events = &self.service.events;
-        events.refuse_login(&self.peer, user, failure)
-    }
-
     pub(super) fn store_failed(&self, error: &StoreError) {
         self.emit(Event::StoreFailed(None, error));
     }
@@ -161,48 +156,31 @@ impl SmtpHandler {
         self.refused = self.transaction.take().filter(|_| has_begun);
     }
 
-    async fn start_scram(&mut self, user: &str) -> Result<ScramStart, LoginRefusal> {
-        let (start, lookup) = self
-            .service
-            .logins
-            .start_scram(user)
-            .await
-            .map_err(|failure| self.refuse_login(user, &failure))?;
-        self.scram_lookup = Some(lookup);
-        Ok(start)
-    }
-
     async fn log_in(
         &mut self,
         attempt: LoginAttempt,
     ) -> Result<(Login, LoginSuccess), LoginRefusal> {
-        let user = attempt.user.clone();
-        let logins = &self.service.logins;
-        let lookup = self.scram_lookup.take();
-        let checked =
-            logins.check_with(lookup, attempt, LoginService::Submission, self.peer.source);
-        let checked = checked.await;
-        let (logged_in, success) = checked.map_err(|failure| self.refuse_login(&user, &failure))?;
-        self.emit(Event::LoggedIn);
-        Ok((self.count_session(logged_in)?, success))
-    }
+        let service = &self.service;
+        let count_session = |user: &LoggedIn| {
+            // The session of an earlier login must not count against this one.
+            self.session_guard = None;
+            let max_sessions = service.options.sessions_per_account;
+            self.session_guard = service
+                .session_counter
+                .admit(&self.peer, user, max_sessions, &service.events)
+                .map_err(|TooManySessions| LoginRefusal::TooManySessions)?;
+            Ok(())
+        };
+        let (user, success) = self
+            .login
+            .log_in(&self.peer, attempt, count_session)
+            .await?;
 
-    /// Counts the session for the account that has logged in.
-    fn count_session(&mut self, user: LoggedIn) -> Result<Login, LoginRefusal> {
-        self.session_guard = None;
-        if !self.peer.source.is_exempt() {
-            let max_sessions = self.service.options.sessions_per_account;
-            self.session_guard = self.service.session_counter.begin(user.id, max_sessions);
-            if self.session_guard.is_none() {
-                self.emit(Event::TooManySessions(Some(&user.address)));
-                return Err(LoginRefusal::TooManySessions);
-            }
-        }
         self.account = Some(user.id);
-        self.open_login = Some(self.service.logins.open(&user));
-        Ok(Login {
+        let login = Login {
             address: user.address,
-        })
+        };
+        Ok((login, success))
     }
 
     /// The source or account for which messages and recipients are counted.

@@ -6,16 +6,13 @@ use cassmail_mail::{AccountId, Address, Delivery, MessageId, Stored, UnixTime};
 use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::traces::SmtpDetails;
 use cassmail_store::{ErrorKind, MessageWriter, Reason, Store, StoreError, StoreResult, Timeout};
-use futures_util::future::{ready, try_join_all};
-use futures_util::{StreamExt, stream};
+use futures_util::future::try_join_all;
 
+use crate::mailbox::remove_unaccepted;
 use crate::smtp::header_end::HeaderEnd;
 use crate::smtp::outgoing_copy::{OutgoingCopy, OutgoingTexts};
 use crate::smtp::sender_rules::AgentFilter;
 use crate::submission::{HeaderCompletion, author_of, header_in};
-
-/// At most this many copies of a failed message are removed at once.
-const MAX_CONCURRENT_REMOVALS: usize = 32;
 
 /// An incoming message: what is written, and what is still to be written.
 pub(crate) struct IncomingMessage {
@@ -318,7 +315,7 @@ impl IncomingMessage {
                     if is_local && owners.len() > 1 && error.kind() == ErrorKind::Indeterminate {
                         stored.push((round.id, owners));
                     }
-                    remove_again(store, stored, timeout).await;
+                    remove_unaccepted(store, stored, timeout).await;
                     return Err(error);
                 }
             }
@@ -326,22 +323,4 @@ impl IncomingMessage {
         let closed = || StoreError::new(ErrorKind::Unavailable(Reason::Engine), "store a message");
         receipt.ok_or_else(|| missing.unwrap_or_else(closed))
     }
-}
-
-/// Removes stored copies again. A failure here can only lead to a second copy.
-async fn remove_again(
-    store: &dyn Store,
-    stored: Vec<(MessageId, Vec<AccountId>)>,
-    timeout: Timeout,
-) {
-    let mut removals = Vec::new();
-    for (id, owners) in stored {
-        for account in owners {
-            removals.push(async move { store.remove(account, vec![id], timeout).await });
-        }
-    }
-    // Ends early if the whole store is away: the sender waits.
-    let results = stream::iter(removals).buffer_unordered(MAX_CONCURRENT_REMOVALS);
-    let failures = results.filter(|removed| ready(removed.is_err()));
-    failures.take(MAX_CONCURRENT_REMOVALS).count().await;
 }

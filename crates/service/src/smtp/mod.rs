@@ -92,7 +92,7 @@ pub struct SmtpService {
     pub(crate) clock: Arc<dyn Clock>,
     /// Dates messages.
     pub(crate) trusted_clock: Arc<TrustedClock>,
-    pub(crate) events: Events,
+    pub(crate) events: Arc<Events>,
     pub(crate) rates: RateLimits,
     pub(crate) session_counter: Arc<SessionCounter>,
     /// Sends messages to other servers, if that has been started.

@@ -13,13 +13,12 @@ use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime
 use cassmail_store::directory::DomainEntry;
 use cassmail_store::traces::RemovedBy;
 use cassmail_store::{
-    BodyReader, ErrorKind, MailboxView, Records as _, Store, StoreError, StoreFuture, Timeout,
-    Usage,
+    BodyReader, ErrorKind, Records as _, Store, StoreError, StoreFuture, Timeout, Usage,
 };
-use cassmail_telemetry::{Outcome, event};
+use cassmail_telemetry::event;
 
 use crate::administration::{AdminResult, Administration, AdministrationError};
-use crate::import::{ListedImports, list_mailbox};
+use crate::mailbox::{LoginReads, Mailboxes, Removal};
 use crate::policy::quota::QuotaUsage;
 
 /// How long a removal may take.
@@ -86,15 +85,6 @@ impl MailboxExport {
     }
 }
 
-/// Whether an import may store a removed message again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Removal {
-    /// The message never comes back.
-    Permanent,
-    /// An import takes it back, and may store it again.
-    Withdrawal,
-}
-
 /// A header, as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MessageHeader {
@@ -108,7 +98,7 @@ impl Administration {
     /// Number, size and age of the messages in a mailbox. Its stored usage is corrected.
     pub async fn mailbox(&self, address: &Address) -> AdminResult<MailboxReport> {
         let (address, receiver) = self.receiver(address).await?;
-        let entries = self.listing(receiver).await?;
+        let entries = self.visible_entries(receiver).await?;
         let usage = Usage::of(&entries);
         let came_at = entries.iter().map(|entry| entry.id.minted_at());
         Ok(MailboxReport {
@@ -128,7 +118,7 @@ impl Administration {
         limit: usize,
     ) -> AdminResult<Vec<MessageSummary>> {
         let (_, receiver) = self.receiver(address).await?;
-        let entries = self.listing(receiver).await?;
+        let entries = self.visible_entries(receiver).await?;
         let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
         let page = entries.iter().filter(is_behind).take(limit);
         Ok(page.map(MessageSummary::of).collect())
@@ -142,7 +132,7 @@ impl Administration {
         limit: usize,
     ) -> AdminResult<Vec<MessageSummary>> {
         let (_, receiver) = self.receiver(address).await?;
-        let entries = self.listing(receiver).await?;
+        let entries = self.visible_entries(receiver).await?;
         let is_older = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id < after);
         let page = entries.iter().rev().filter(is_older).take(limit);
         Ok(page.map(MessageSummary::of).collect())
@@ -169,7 +159,7 @@ impl Administration {
     /// message.
     pub async fn export_mailbox(&self, address: &Address) -> AdminResult<MailboxExport> {
         let (address, receiver) = self.receiver(address).await?;
-        let entries = self.listing(receiver).await?;
+        let entries = self.visible_entries(receiver).await?;
         tracing::info!(event = event::MAILBOX_READ, user = %address, messages = entries.len());
         Ok(MailboxExport {
             entries,
@@ -217,33 +207,25 @@ impl Administration {
         &self,
         address: &Address,
         mut ids: Vec<MessageId>,
-        removal: Removal,
+        removal: Removal<'_>,
     ) -> AdminResult<usize> {
         ids.sort_unstable();
         ids.dedup();
+
         let (address, receiver) = self.receiver(address).await?;
         let account = receiver.account;
         let limits = self.quotas.limits(receiver.quota);
-        let basis = self.quotas.before_listing(account);
-        let entries = self.store.list(account).await?;
-        let there: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
-        if let Some(missing) = ids.iter().find(|id| !there.contains(id)) {
+        let mut listing = self.mailboxes().list_stored(account, limits).await?;
+
+        let listed: HashSet<_> = listing.entries().iter().map(|entry| entry.id).collect();
+        if let Some(missing) = ids.iter().find(|id| !listed.contains(id)) {
             return Err(AdministrationError::NoSuchMessage(address, *missing));
         }
-        let listed_sizes = self.quotas.listed(account, limits, basis, &entries);
-        if removal == Removal::Permanent {
-            let imports = ListedImports::of(account, &entries);
-            imports.note_removal(&*self.store, account, &ids).await?;
-        }
-        let removed = self
-            .store
-            .remove(account, ids.clone(), REMOVAL_TIMEOUT)
-            .await;
-        let outcome = Outcome::of(&removed);
-        if let Some(mut listed_sizes) = listed_sizes {
-            self.quotas.removed(&mut listed_sizes, &ids, outcome);
-        }
-        let count = removed?.count();
+
+        let count = listing
+            .remove(&ids, removal, REMOVAL_TIMEOUT)
+            .await?
+            .count();
         self.record_removed(&ids, account, &address);
         tracing::info!(event = event::MAILBOX_REMOVED, user = %address, messages = count);
         Ok(count)
@@ -262,7 +244,7 @@ impl Administration {
         address: &Address,
     ) -> AdminResult<(QuotaUsage, Vec<MaildropEntry>)> {
         let (_, receiver) = self.receiver(address).await?;
-        let entries = self.listing(receiver).await?;
+        let entries = self.visible_entries(receiver).await?;
         let quota_usage = self.listed_usage(receiver, Usage::of(&entries)).await?;
         Ok((quota_usage, entries))
     }
@@ -272,19 +254,17 @@ impl Administration {
         Ok(self.quotas.usage_under(account, limits, Some(used)).await?)
     }
 
-    async fn listing(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {
-        let Receiver { account, quota, .. } = receiver;
-        let basis = self.quotas.before_listing(account);
-        let entries = list_mailbox(
-            &*self.store,
-            Some(&self.trash),
-            account,
-            MailboxView::default(),
-        )
-        .await?;
-        let limits = self.quotas.limits(quota);
-        self.quotas.listed(account, limits, basis, &entries);
-        Ok(entries)
+    async fn visible_entries(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {
+        let limits = self.quotas.limits(receiver.quota);
+        let mut listing = self
+            .mailboxes()
+            .list_visible(receiver.account, limits, &self.trash, LoginReads::default())
+            .await?;
+        Ok(listing.take_entries())
+    }
+
+    pub(crate) fn mailboxes(&self) -> Mailboxes {
+        Mailboxes::new(self.store.clone(), self.quotas.clone())
     }
 
     /// An account with its quota.

@@ -12,7 +12,6 @@ pub use inbound::{
     InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
 };
 pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
-pub(crate) use mailboxes::Removal;
 pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,

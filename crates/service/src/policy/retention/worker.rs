@@ -23,8 +23,8 @@ use super::rule::{RetentionLimits, RetentionMode, RetentionOptions, RetentionRul
 use super::timeline::Today;
 use super::trusted_clock::{CLOCK_CHECK_INTERVAL, TrustedClock};
 use crate::administration::accounts::RetentionChange;
-use crate::import::ListedImports;
-use crate::policy::quota::{ListedSizes, QuotaLimits, Quotas};
+use crate::mailbox::{Listing, Mailboxes, Removal};
+use crate::policy::quota::{QuotaLimits, Quotas};
 use crate::trace_recorder::TraceRecorder;
 
 /// Changes of rules that are not made yet.
@@ -52,6 +52,7 @@ const RETRY_DELAY: Duration = Duration::from_mins(5);
 pub struct RetentionWorker {
     store: Arc<dyn Store>,
     quotas: Arc<Quotas>,
+    mailboxes: Mailboxes,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
     options: RetentionOptions,
@@ -158,6 +159,7 @@ impl RetentionWorker {
             &options,
         );
         Self {
+            mailboxes: Mailboxes::new(Arc::clone(&store), Arc::clone(&quotas)),
             store,
             quotas,
             clock,
@@ -365,23 +367,21 @@ impl RetentionWorker {
         if found.rule.keeps_all() {
             return Ok(());
         }
-        let (limits, basis) = (found.quota, self.quotas.before_listing(id));
-        let entries = self.store.list(id).await?;
-        let mut listed_sizes = self.quotas.listed(id, limits, basis, &entries);
-        let due = due_of(found, &entries, today);
+
+        let mut listing = self.mailboxes.list_stored(id, found.quota).await?;
+        let due = due_of(found, listing.entries(), today);
         total.due += due.ids.len() as u64;
         if due.ids.is_empty() {
             return Ok(());
         }
+
         let removes = self.options.mode == RetentionMode::Remove;
         tracing::info!(
             event = event::RETENTION_DUE, user = %due.address, messages = due.messages,
             due = due.ids.len(), removes
         );
         if removes {
-            let imports = ListedImports::of(id, &entries);
-            imports.note_removal(&*self.store, id, &due.ids).await?;
-            self.remove(id, &due, listed_sizes.as_mut(), total).await?;
+            self.remove(id, &mut listing, &due, total).await?;
         }
         Ok(())
     }
@@ -389,20 +389,22 @@ impl RetentionWorker {
     async fn remove(
         &self,
         id: AccountId,
+        listing: &mut Listing,
         due: &DueMessages,
-        mut listed_sizes: Option<&mut ListedSizes>,
         total: &mut PassReport,
     ) -> Result<(), StoreError> {
-        for some in due.ids.chunks(REMOVAL_BATCH_SIZE) {
-            let removed = self.store.remove(id, some.to_vec(), REMOVAL_TIMEOUT).await;
-            let outcome = Outcome::of(&removed);
-            self.metrics.retention_removed(outcome, some.len());
-            if let Some(listed_sizes) = &mut listed_sizes {
-                self.quotas.removed(listed_sizes, some, outcome);
-            }
+        listing.record_ahead(&due.ids).await?;
+
+        for batch in due.ids.chunks(REMOVAL_BATCH_SIZE) {
+            let removed = listing
+                .remove(batch, Removal::Permanent, REMOVAL_TIMEOUT)
+                .await;
+            self.metrics
+                .retention_removed(Outcome::of(&removed), batch.len());
             total.removed += removed?.count() as u64;
+
             if let Some(recorder) = &self.recorder {
-                recorder.removed(None, some, (id, &due.address), RemovedBy::Retention);
+                recorder.removed(None, batch, (id, &due.address), RemovedBy::Retention);
             }
             self.pause().await;
         }

@@ -1,0 +1,262 @@
+//! The one place that removes mail from a mailbox. A removal has four steps:
+//!
+//! 1. **List** the mailbox, and give the result to the quota as its count.
+//! 2. **Record** which of the messages were imported, so that no import brings them back.
+//! 3. **Remove** the messages from the store, or move them to the trash.
+//! 4. **Correct the quota**: subtract the messages, or after a failure distrust the count.
+//!
+//! [`Mailboxes`] takes the first step and returns a [`Listing`]. [`Listing::remove`] takes the
+//! others. The caller chooses the messages, and reports their removal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_mail::{AccountId, Domain, MaildropEntry, MessageId, Moment, Removed};
+use cassmail_store::{MailboxCount, MailboxView, Store, StoreResult, Timeout};
+use cassmail_telemetry::Outcome;
+use futures_util::future::ready;
+use futures_util::{StreamExt as _, stream};
+
+use super::removed_imports::{ListedImports, hide_second_copies, take_returned};
+use crate::policy::quota::{CountBasis, ListedSizes, QuotaLimits, Quotas};
+use crate::policy::trash::TrashPolicy;
+
+/// How long a listing waits for the removal of imported messages that have come back.
+const RETURNED_REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
+
+/// At most this many copies of a message that was not accepted are removed at once.
+const MAX_CONCURRENT_REMOVALS: usize = 32;
+
+/// Lists the mailboxes of a store.
+#[derive(Clone)]
+pub(crate) struct Mailboxes {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) quotas: Arc<Quotas>,
+}
+
+/// The messages of a mailbox at one time, and the means to remove them.
+pub(crate) struct Listing {
+    mailboxes: Mailboxes,
+    account: AccountId,
+    entries: Vec<MaildropEntry>,
+    imports: ListedImports,
+    /// None if the quota needs no correction: there are no limits, or the store knows the usage.
+    sizes: Option<ListedSizes>,
+}
+
+/// What becomes of removed messages.
+#[derive(Clone, Copy)]
+pub(crate) enum Removal<'a> {
+    /// The trash keeps them, if it is on for the domain of the account. No import stores them
+    /// again.
+    ToTrash {
+        trash: &'a TrashPolicy,
+        domain: &'a Domain,
+    },
+    /// They never come back.
+    Permanent,
+    /// An import takes them back, and may store them again.
+    Withdrawal,
+}
+
+/// What a login has read of a mailbox together with its account. The default is nothing.
+#[derive(Default)]
+pub(crate) struct LoginReads {
+    /// Saves the listing a request to the store.
+    pub(super) view: MailboxView,
+    /// The stored count of the mailbox, and when it was read.
+    pub(super) count: Option<(MailboxCount, Moment)>,
+}
+
+impl Mailboxes {
+    pub(crate) fn new(store: Arc<dyn Store>, quotas: Arc<Quotas>) -> Self {
+        Self { store, quotas }
+    }
+
+    /// Lists all that the store has in a mailbox, also what [`Self::list_visible`] hides.
+    pub(crate) async fn list_stored(
+        &self,
+        account: AccountId,
+        limits: QuotaLimits,
+    ) -> StoreResult<Listing> {
+        let basis = self.quotas.before_listing(account);
+        let entries = self.store.list(account).await?;
+        Ok(self.count(account, limits, basis, entries))
+    }
+
+    /// Lists a mailbox as people see it: with each imported message once, and without those that
+    /// were removed from it before. These are removed again, as by their owner. The additional cost
+    /// is in proportion to the imported messages that the mailbox has.
+    pub(crate) async fn list_visible(
+        &self,
+        account: AccountId,
+        limits: QuotaLimits,
+        trash: &TrashPolicy,
+        login_reads: LoginReads,
+    ) -> StoreResult<Listing> {
+        let basis = self.quotas.before_listing(account);
+        let entries = visible_entries(&*self.store, account, login_reads.view, Some(trash)).await?;
+
+        if let Some(count) = login_reads.count {
+            self.quotas.observe(account, limits, count);
+        }
+        Ok(self.count(account, limits, basis, entries))
+    }
+
+    /// Gives the entries to the quota as the count of the mailbox, and makes them a listing.
+    fn count(
+        &self,
+        account: AccountId,
+        limits: QuotaLimits,
+        basis: CountBasis,
+        entries: Vec<MaildropEntry>,
+    ) -> Listing {
+        Listing {
+            mailboxes: self.clone(),
+            account,
+            imports: ListedImports::of(account, &entries),
+            sizes: self.quotas.listed(account, limits, basis, &entries),
+            entries,
+        }
+    }
+}
+
+impl Listing {
+    /// The messages as they were listed, in the order of their IDs. Removals do not change them.
+    pub(crate) fn entries(&self) -> &[MaildropEntry] {
+        &self.entries
+    }
+
+    /// Moves the entries out, so that a session has them in memory once. The listing can still
+    /// remove their messages.
+    pub(crate) fn take_entries(&mut self) -> Vec<MaildropEntry> {
+        std::mem::take(&mut self.entries)
+    }
+
+    /// Removes listed messages. After an error, some of them may be gone; the call can be repeated.
+    pub(crate) async fn remove(
+        &mut self,
+        ids: &[MessageId],
+        removal: Removal<'_>,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        let removed = self.record_and_remove(ids, removal, timeout).await;
+
+        if let Some(sizes) = &mut self.sizes {
+            let outcome = Outcome::of(&removed);
+            self.mailboxes.quotas.removed(sizes, ids, outcome);
+        }
+        removed
+    }
+
+    /// Takes the second step for messages that will be removed permanently in several batches, so
+    /// that it costs one write for all of them.
+    pub(crate) async fn record_ahead(&mut self, ids: &[MessageId]) -> StoreResult<()> {
+        let store = &*self.mailboxes.store;
+        let recorded = self.imports.record(store, self.account, ids).await?;
+        self.imports.forget(&recorded);
+        Ok(())
+    }
+
+    async fn record_and_remove(
+        &self,
+        ids: &[MessageId],
+        removal: Removal<'_>,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        let store = &*self.mailboxes.store;
+        match removal {
+            Removal::ToTrash { .. } | Removal::Permanent => {
+                self.imports.record(store, self.account, ids).await?;
+            }
+            Removal::Withdrawal => {}
+        }
+
+        remove_from_store(store, self.account, ids.to_vec(), removal, timeout).await
+    }
+}
+
+/// The entries of [`Mailboxes::list_visible`] for a backup, in which no quota applies.
+pub(crate) async fn list_backup(
+    backup: &dyn Store,
+    account: AccountId,
+) -> StoreResult<Vec<MaildropEntry>> {
+    visible_entries(backup, account, MailboxView::default(), None).await
+}
+
+/// Removes the stored copies of a message that was not accepted. That needs no listing: they are
+/// not imported, and the delivery settles their quota. A failure can only lead to a second copy.
+pub(crate) async fn remove_unaccepted(
+    store: &dyn Store,
+    stored: Vec<(MessageId, Vec<AccountId>)>,
+    timeout: Timeout,
+) {
+    let mut removals = Vec::new();
+    for (id, owners) in stored {
+        for account in owners {
+            removals.push(async move { store.remove(account, vec![id], timeout).await });
+        }
+    }
+
+    // Ends early if the whole store is away: the sender waits.
+    let results = stream::iter(removals).buffer_unordered(MAX_CONCURRENT_REMOVALS);
+    let failures = results.filter(|removed| ready(removed.is_err()));
+    failures.take(MAX_CONCURRENT_REMOVALS).count().await;
+}
+
+async fn visible_entries(
+    store: &dyn Store,
+    account: AccountId,
+    view: MailboxView,
+    trash: Option<&TrashPolicy>,
+) -> StoreResult<Vec<MaildropEntry>> {
+    let mut entries = store.list_from(account, view).await?;
+    if !entries.iter().any(|entry| entry.is_imported(account)) {
+        return Ok(entries);
+    }
+
+    let returned = take_returned(store, account, &mut entries).await?;
+    if !returned.is_empty() {
+        // Their owner may be removing them right now. If this fails, the next listing tries again.
+        let _ = remove_returned(store, account, returned, trash).await;
+    }
+
+    hide_second_copies(&mut entries);
+    Ok(entries)
+}
+
+/// Removes imported messages that have come back. They are recorded already, and not counted.
+async fn remove_returned(
+    store: &dyn Store,
+    account: AccountId,
+    ids: Vec<MessageId>,
+    trash: Option<&TrashPolicy>,
+) -> StoreResult<Removed> {
+    let found = store.account(account).await?;
+    let removal = match trash.zip(found.as_ref()) {
+        Some((trash, (profile, _))) => Removal::ToTrash {
+            trash,
+            domain: profile.address.domain(),
+        },
+        None => Removal::Permanent,
+    };
+    remove_from_store(store, account, ids, removal, RETURNED_REMOVAL_TIMEOUT).await
+}
+
+async fn remove_from_store(
+    store: &dyn Store,
+    account: AccountId,
+    ids: Vec<MessageId>,
+    removal: Removal<'_>,
+    timeout: Timeout,
+) -> StoreResult<Removed> {
+    let trash_times = match removal {
+        Removal::ToTrash { trash, domain } => trash.times_for(domain).await?,
+        Removal::Permanent | Removal::Withdrawal => None,
+    };
+
+    match trash_times {
+        Some(times) => store.trash(account, ids, times, timeout).await,
+        None => store.remove(account, ids, timeout).await,
+    }
+}
