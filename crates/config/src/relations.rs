@@ -548,16 +548,21 @@ fn clients_can_be_verified(listener: &Listener) -> Option<RelationError> {
         (Some(_), Role::Mx | Role::Pop3) if !listener.starttls => {
             ("starttls", "expected true, since client_ca needs TLS")
         }
-        _ => return None,
+        (Some(_), Role::Mx | Role::Submission | Role::Submissions | Role::Pop3 | Role::Pop3s)
+        | (None, _) => return None,
     };
     Some(fault(key, text))
 }
 
 fn bare_newlines_are_for_smtp(listener: &Listener) -> Option<RelationError> {
-    (listener.bare_newline.is_some() && is_pop3(listener)).then(|| {
-        let text = "expected \"\", since POP3 listeners receive no mail";
-        fault("bare_newline", text)
-    })
+    let text = match listener.role {
+        Role::Mx | Role::Submission | Role::Submissions | Role::Lmtp => return None,
+        Role::Pop3 | Role::Pop3s => "expected \"\", since POP3 listeners receive no mail",
+    };
+    listener
+        .bare_newline
+        .is_some()
+        .then(|| fault("bare_newline", text))
 }
 
 fn lmtp_stays_on_this_machine(listener: &Listener) -> Option<RelationError> {
@@ -614,10 +619,6 @@ fn proxies_are_networks(listener: &Listener) -> Option<RelationError> {
     let wrong = proxies.find(|text| !is_network(text))?;
     let text = format!("expected networks, such as \"10.0.0.5\" or \"fd00::/8\", got {wrong:?}");
     Some(fault("proxy_protocol_from", text))
-}
-
-fn is_pop3(listener: &Listener) -> bool {
-    matches!(listener.role, Role::Pop3 | Role::Pop3s)
 }
 
 /// An error in one table of a list.
@@ -704,8 +705,12 @@ fn client_ca_advice(settings: &Settings) -> Vec<Advice> {
             )),
             (Role::Mx, None) if settings.smtp.login_on_mx && listener.starttls => open.push(name),
             (Role::Mx | Role::Lmtp, _) => {}
-            (_, Some(_)) => protects_logins = true,
-            (_, None) => open.push(name),
+            (Role::Submission | Role::Submissions | Role::Pop3 | Role::Pop3s, client_ca) => {
+                match client_ca {
+                    Some(_) => protects_logins = true,
+                    None => open.push(name),
+                }
+            }
         }
     }
     if protects_logins && !open.is_empty() {

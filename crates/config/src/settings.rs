@@ -88,6 +88,16 @@ choice! {
     }
 }
 
+impl Role {
+    /// Whether its listeners speak TLS from the first byte (RFC 8314).
+    pub fn starts_with_tls(self) -> bool {
+        match self {
+            Self::Submissions | Self::Pop3s => true,
+            Self::Mx | Self::Submission | Self::Lmtp | Self::Pop3 => false,
+        }
+    }
+}
+
 choice! {
     /// What happens to lines without CRLF.
     BareNewline, "\"refuse\" or \"convert\"" {

@@ -177,9 +177,10 @@ impl Events {
             LoginFailure::Fault(error) => self.log_fault(peer, None, &**error),
         }
 
-        // In SMTP, the reply to AUTH is recorded instead, as `SmtpRefused`.
-        if self.protocol == Protocol::Pop3 {
-            self.record(peer, || refused_login(user, failure));
+        match self.protocol {
+            // The reply to AUTH is recorded instead, as `SmtpRefused`.
+            Protocol::Smtp => {}
+            Protocol::Pop3 => self.record(peer, || refused_login(user, failure)),
         }
     }
 
@@ -396,9 +397,9 @@ impl Events {
         }
     }
 
-    /// Only the lines of POP3 have a user, which is empty before the login.
+    /// Only the lines of sessions that fetch mail have a user, which is empty before the login.
     fn log_fault(&self, peer: &Peer, user: Option<&Address>, error: &(dyn Error + 'static)) {
-        let has_user = self.protocol == Protocol::Pop3;
+        let has_user = self.protocol.fetches_mail();
         tracing::error!(
             event = name::STORE_OPERATION_FAILED, session.id = %peer.session,
             user = has_user.then(|| tracing::field::display(or_empty(user))), error = %chain(error)

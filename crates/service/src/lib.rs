@@ -86,7 +86,7 @@ pub use login::password::{
 };
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;
-pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup};
+pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup, login_services};
 pub use notices::{NoticeMailer, NoticeRoute, NoticeRoutes};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,

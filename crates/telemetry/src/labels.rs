@@ -307,6 +307,16 @@ labels! {
     }
 }
 
+impl Protocol {
+    /// Whether its clients fetch the mail of a mailbox.
+    pub fn fetches_mail(self) -> bool {
+        match self {
+            Self::Smtp => false,
+            Self::Pop3 => true,
+        }
+    }
+}
+
 impl Outcome {
     /// Whether this result is a success.
     pub fn of<T, E>(result: &Result<T, E>) -> Self {

@@ -1,9 +1,7 @@
 //! What the description says of values whose types say less: words from a short list.
 
-use cassmail_service::Fullness;
-use cassmail_store::directory::{
-    AccountState, AliasSenders, LoginService, OwnStsMode, Scope, SelfService,
-};
+use cassmail_service::{Fullness, login_services};
+use cassmail_store::directory::{AccountState, AliasSenders, OwnStsMode, Scope, SelfService};
 use cassmail_store::traces::RejectReason;
 use serde::Serialize;
 use serde_json::Value;
@@ -58,7 +56,7 @@ pub(crate) fn source_kind() -> Object {
 }
 
 pub(crate) fn service() -> Object {
-    one_of([LoginService::Pop3, LoginService::Submission].map(word))
+    one_of(login_services().map(word))
 }
 
 pub(crate) fn services() -> Array {

@@ -79,7 +79,7 @@ fn totals(api: &Api) -> Counts {
             .of(InboundAction::Marked, *rule)
             .get()
     };
-    let failed = |protocol| metrics.logins_total.of(protocol, Outcome::Failed).get();
+    let failed = |protocol: &Protocol| metrics.logins_total.of(*protocol, Outcome::Failed).get();
     let attempts = |result| metrics.outbound_attempts_total.of(result).get();
     let named = [
         ("received", metrics.messages_total.of(Outcome::Ok).get()),
@@ -87,10 +87,7 @@ fn totals(api: &Api) -> Counts {
         ("sent", attempts(DeliveryResult::Sent)),
         ("failed", attempts(DeliveryResult::Rejected)),
         ("fetched", metrics.pop3_retrieved_total.get()),
-        (
-            "failed_logins",
-            failed(Protocol::Smtp) + failed(Protocol::Pop3),
-        ),
+        ("failed_logins", Protocol::ALL.iter().map(failed).sum()),
     ];
     let mut totals: Counts = named.map(|(name, count)| (name.to_owned(), count)).into();
     for (reason, count) in api.live_status.iter().flat_map(LiveStatus::rejections) {

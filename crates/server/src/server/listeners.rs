@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use cassmail_admin::ClientSettings;
-use cassmail_config::{Listener, Role, Settings};
+use cassmail_config::{Listener, Settings};
 use cassmail_net::{Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse};
 use cassmail_service::Services;
 use cassmail_telemetry::{Metrics, Protocol, chain, event};
@@ -13,7 +13,7 @@ use super::acceptors::{MetricsObserver, Pop3Acceptor, SmtpAcceptor};
 use super::reload::{Reloadable, RunningListener};
 use crate::exit::{Failure, Outcome};
 use crate::settings;
-use crate::wiring::{self, TlsAvailability};
+use crate::wiring::{self, SessionOptions, TlsAvailability};
 
 /// Opens every listener. Without a certificate, those that start with TLS or require client
 /// certificates are left out.
@@ -33,11 +33,10 @@ pub(crate) fn listen(
     };
 
     for listener in &settings.listeners {
-        let smtp = wiring::smtp_options(settings, listener, &hostname, tls_availability);
-        let protocol = if smtp.is_some() {
-            Protocol::Smtp
-        } else {
-            Protocol::Pop3
+        let options = wiring::session_options(settings, listener, &hostname, tls_availability);
+        let protocol = match options {
+            SessionOptions::Smtp(_) => Protocol::Smtp,
+            SessionOptions::Pop3(_) => Protocol::Pop3,
         };
         let Some(tls) = tls_use(listener, protocol, reloadable)? else {
             let text =
@@ -51,8 +50,8 @@ pub(crate) fn listen(
         };
 
         let spec = listener_spec(listener, protocol, tls, &mut inherited, &reloadable.metrics)?;
-        let (result, running_listener) = match smtp {
-            Some(options) => {
+        let (result, running_listener) = match options {
+            SessionOptions::Smtp(options) => {
                 let acceptor = Arc::new(SmtpAcceptor {
                     smtp: Arc::clone(&services.smtp),
                     options: ArcSwap::from_pointee(options),
@@ -62,8 +61,7 @@ pub(crate) fn listen(
                     RunningListener::Smtp(acceptor),
                 )
             }
-            None => {
-                let options = wiring::pop3_options(settings, listener, tls_availability);
+            SessionOptions::Pop3(options) => {
                 let acceptor = Arc::new(Pop3Acceptor {
                     pop3: Arc::clone(&services.pop3),
                     options: ArcSwap::from_pointee(options),
@@ -164,7 +162,7 @@ fn tls_use(
     protocol: Protocol,
     reloadable: &Reloadable,
 ) -> Outcome<Option<TlsUse>> {
-    let from_the_start = matches!(listener.role, Role::Submissions | Role::Pop3s);
+    let from_the_start = listener.role.starts_with_tls();
     let Some(certificates) = &reloadable.certificates else {
         let works_in_clear = !from_the_start && listener.client_ca.is_none();
         return Ok(works_in_clear.then_some(TlsUse::Never));

@@ -247,8 +247,8 @@ impl Reloader {
         };
         match acceptor {
             RunningListener::Smtp(acceptor) => {
-                let options = wiring::smtp_options(settings, listener, &hostname, tls);
-                if let Some(options) = options {
+                let options = wiring::session_options(settings, listener, &hostname, tls);
+                if let wiring::SessionOptions::Smtp(options) = options {
                     acceptor.options.store(Arc::new(options));
                 }
             }

@@ -467,22 +467,38 @@ impl TlsAvailability {
     }
 }
 
-/// The options of an SMTP listener; none if it is for POP3.
-pub(crate) fn smtp_options(
+/// The protocol of a listener, with the options of its sessions.
+pub(crate) enum SessionOptions {
+    Smtp(cassmail_smtp::server::Options),
+    Pop3(cassmail_pop3::Options),
+}
+
+/// The options for the sessions of a listener.
+pub(crate) fn session_options(
     settings: &Settings,
     listener: &Listener,
     hostname: &Domain,
     tls: TlsAvailability,
-) -> Option<cassmail_smtp::server::Options> {
-    let base = match listener.role {
-        Role::Mx => mx_options(settings, listener, hostname, tls),
+) -> SessionOptions {
+    let smtp = |base| SessionOptions::Smtp(smtp_options(settings, listener, tls, base));
+    match listener.role {
+        Role::Mx => smtp(mx_options(settings, listener, hostname, tls)),
         Role::Submission | Role::Submissions => {
-            cassmail_smtp::server::Options::submission(hostname.clone())
+            smtp(cassmail_smtp::server::Options::submission(hostname.clone()))
         }
-        Role::Lmtp => cassmail_smtp::server::Options::lmtp(hostname.clone()),
-        Role::Pop3 | Role::Pop3s => return None,
-    };
-    Some(cassmail_smtp::server::Options {
+        Role::Lmtp => smtp(cassmail_smtp::server::Options::lmtp(hostname.clone())),
+        Role::Pop3 | Role::Pop3s => SessionOptions::Pop3(pop3_options(settings, listener, tls)),
+    }
+}
+
+/// The options of an SMTP listener; `base` has those of its role.
+fn smtp_options(
+    settings: &Settings,
+    listener: &Listener,
+    tls: TlsAvailability,
+    base: cassmail_smtp::server::Options,
+) -> cassmail_smtp::server::Options {
+    cassmail_smtp::server::Options {
         starttls: match tls.offered_by(listener) {
             _ if listener.client_ca.is_some() => StartTlsOffer::Required,
             TlsAvailability::Yes => StartTlsOffer::Offered,
@@ -505,7 +521,7 @@ pub(crate) fn smtp_options(
             ..base.limits.clone()
         },
         ..base
-    })
+    }
 }
 
 /// The options of the role `mx`: it accepts logins, or names the ports that do.

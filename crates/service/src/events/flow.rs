@@ -5,7 +5,7 @@ use cassmail_mail::RejectReason;
 use cassmail_smtp::Verb;
 use cassmail_smtp::server::Note;
 use cassmail_store::traces::AcceptedMessage;
-use cassmail_telemetry::{FlowFailure, FlowVerdict, InboundPart, Protocol, chain};
+use cassmail_telemetry::{FlowFailure, FlowVerdict, InboundPart, chain};
 use cassmail_wire::Peer;
 
 use super::{Event, Events};
@@ -18,17 +18,19 @@ impl Events {
         let metrics = &self.metrics;
         let now = || self.clock.wall().as_secs();
         let fetch_failed = |reason| metrics.fetching.fail(peer.session, now(), failure(reason));
-        let is_pop3 = self.protocol == Protocol::Pop3;
+        let fetches_mail = self.protocol.fetches_mail();
 
         match event {
             Event::MessageStored { message, .. } => self.note_acceptance(message),
             Event::SmtpRefused(note, transaction) => self.note_refusal(peer, note, *transaction),
             Event::MessageRetrieved(..) => metrics.fetching.succeed(peer.session, now()),
             Event::Pop3Closed(.., Some(_)) => metrics.fetching.clear(peer.session, now()),
-            Event::StoreFailed(_, error) | Event::MessagesRemoved(.., Err(error)) if is_pop3 => {
+            Event::StoreFailed(_, error) | Event::MessagesRemoved(.., Err(error))
+                if fetches_mail =>
+            {
                 fetch_failed(chain(*error).to_string());
             }
-            Event::LoginFailed(_, LoginFailure::Fault(error)) if is_pop3 => {
+            Event::LoginFailed(_, LoginFailure::Fault(error)) if fetches_mail => {
                 fetch_failed(chain(&**error).to_string());
             }
             _ => {}

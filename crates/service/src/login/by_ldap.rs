@@ -11,7 +11,8 @@ use cassmail_wire::sasl::{LoginSuccess, Proof};
 use super::ldap::{LdapLogin, LdapQuery, WRONG_PASSWORD};
 use super::throttle::Attempt;
 use super::{
-    FoundAccount, LoggedIn, LoginFailure, Logins, MatchedCredential, app_password, verdict,
+    FoundAccount, LoggedIn, LoginFailure, Logins, MatchedCredential, app_password, login_services,
+    verdict,
 };
 
 impl Logins {
@@ -80,10 +81,7 @@ impl Logins {
                 login.query.password = None;
                 MatchedCredential::AppPassword(name)
             }
-            None if app_password_for(LoginService::Pop3)
-                .or(app_password_for(LoginService::Submission))
-                .is_some() =>
-            {
+            None if login_services().any(|other| app_password_for(other).is_some()) => {
                 return Err(LoginFailure::Wrong("app password of another service"));
             }
             None => MatchedCredential::Own,

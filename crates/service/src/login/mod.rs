@@ -13,6 +13,7 @@ mod hash_pool;
 pub(crate) mod last_logins;
 pub(crate) mod ldap;
 pub(crate) mod login_delay;
+mod login_services;
 mod name_lookup;
 pub(crate) mod oauth;
 pub(crate) mod open_logins;
@@ -43,6 +44,8 @@ use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
 use crate::old_server::{OldMailboxes, OldServerError};
 use last_logins::LastLogins;
 use ldap::{Ldap, LdapOptions};
+use login_services::asks_old_server;
+pub use login_services::login_services;
 use name_lookup::FoundAccount;
 pub use name_lookup::NameLookup;
 use oauth::OAuthTokens;
@@ -543,7 +546,7 @@ impl Logins {
         if let Some(name) = matching {
             return Ok(Some(MatchedCredential::AppPassword(name)));
         }
-        if let Some(found) = found.filter(|_| service == Some(LoginService::Pop3))
+        if let Some(found) = found.filter(|_| service.is_some_and(asks_old_server))
             && let Some(server) = self.old_server(found).await?
         {
             return self.match_on_old_server(password, found, server).await;

@@ -1,5 +1,7 @@
 //! What administrators and users both see of an account: app passwords and the vacation reply.
 
+use cassmail_service::login_services;
+use cassmail_store::directory::LoginService;
 use maud::{Markup, html};
 
 use super::{Choice, Column, Field, Form, Table, day, empty, word};
@@ -8,7 +10,13 @@ use crate::api::vacation::{VacationInfo, VacationRequest};
 use crate::pages::frame::Typed;
 use crate::problem::Problem;
 
-const SERVICES: [(&str, &str); 2] = [("pop3", "Fetch mail"), ("submission", "Send mail")];
+/// What an app password for this service may do.
+fn service_label(service: LoginService) -> &'static str {
+    match service {
+        LoginService::Pop3 => "Fetch mail",
+        LoginService::Submission => "Send mail",
+    }
+}
 
 /// The app passwords of an account; `removal` makes the form that removes one.
 pub(in crate::pages) fn app_password_table<'a>(
@@ -23,9 +31,8 @@ pub(in crate::pages) fn app_password_table<'a>(
     ];
     let mut table = Table::new("App passwords", columns);
     for one in all {
-        let has = |service: &str| one.services.iter().any(|own| word(own) == service);
-        let may = SERVICES.iter().filter(|(service, _)| has(service));
-        let may: Vec<_> = may.map(|(_, label)| *label).collect();
+        let services = login_services().filter(|service| one.services.contains(service));
+        let may: Vec<_> = services.map(service_label).collect();
         let remove = removal().hidden("name", &one.name);
         let remove = remove.button_for("Remove", &one.name);
         table.row([&one.name, &may.join(", "), &day(one.created_at), &remove]);
@@ -42,7 +49,8 @@ pub(in crate::pages) fn grouped_password(password: &str) -> Markup {
 impl Form<'_> {
     /// The fields that [`Typed::app_password`] reads.
     pub(in crate::pages) fn app_password(self) -> Self {
-        let services = SERVICES.map(|(value, label)| Choice::new(value, label, true));
+        let choice = |service| Choice::new(word(service), service_label(service), true);
+        let services: Vec<_> = login_services().map(choice).collect();
         self.field(Field::text("name", "Name").hint("Such as phone"))
             .any_of("services", "It may", &services)
     }

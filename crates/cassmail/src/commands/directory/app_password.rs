@@ -5,6 +5,7 @@ use cassmail_admin::Client;
 use cassmail_admin::api::app_passwords::{self, NewAppPassword};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
+use cassmail_service::login_services;
 use cassmail_store::directory::LoginService;
 
 use crate::cli::{self, AppPasswordCommand};
@@ -19,12 +20,9 @@ pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -
             name,
             service,
         } => {
-            let (pop3, submission) = (LoginService::Pop3, LoginService::Submission);
-            let services = match service {
-                None => vec![pop3, submission],
-                Some(cli::LoginService::Pop3) => vec![pop3],
-                Some(cli::LoginService::Submission) => vec![submission],
-            };
+            let is_chosen =
+                |other: &LoginService| service.is_none_or(|chosen| chosen == argument_for(*other));
+            let services = login_services().filter(is_chosen).collect();
             let new = Json(NewAppPassword { name, services });
             let created = call(client, &app_passwords::ADD, [&address], &new).await?;
             print::data(&created.password);
@@ -42,4 +40,12 @@ pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -
         }
     }
     Ok(())
+}
+
+/// The value on the command line that chooses a service.
+fn argument_for(service: LoginService) -> cli::LoginService {
+    match service {
+        LoginService::Pop3 => cli::LoginService::Pop3,
+        LoginService::Submission => cli::LoginService::Submission,
+    }
 }

@@ -15,8 +15,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use crate::administration::MAX_CONCURRENT_READS;
 use crate::administration::administrators::AdminLogins;
 use crate::administration::administrators::admin_login::id_of_administrator;
-use crate::login::Logins;
 use crate::login::throttle::{ThrottleKey, Throttled};
+use crate::login::{Logins, login_services};
 use crate::pop3::{Pop3Service, UnreadableReport};
 use crate::smtp::SmtpService;
 
@@ -192,12 +192,19 @@ impl LiveStatus {
 
     /// The sessions of accounts in these domains, in the order of their addresses.
     pub async fn sessions(&self, domain_access: &DomainAccess) -> StoreResult<Vec<SessionSummary>> {
-        let fetching = self.pop3.sessions().into_iter();
-        let fetching = fetching.map(|(id, open)| (id, LoginService::Pop3, open));
-        let sending = self.smtp.sessions().into_iter();
-        let sending = sending.map(|(id, open)| (id, LoginService::Submission, open));
+        let sessions = login_services().flat_map(|service| {
+            let sessions = match service {
+                LoginService::Pop3 => self.pop3.sessions(),
+                LoginService::Submission => self.smtp.sessions(),
+            };
+            sessions
+                .into_iter()
+                .map(move |(id, open)| (id, service, open))
+        });
+        let sessions: Vec<_> = sessions.take(MAX_LISTED_ACCOUNTS).collect();
+
         let mut summaries = Vec::new();
-        for (id, service, open) in fetching.chain(sending).take(MAX_LISTED_ACCOUNTS) {
+        for (id, service, open) in sessions {
             let address = self.address(id).await?;
             summaries.extend(address.map(|address| SessionSummary {
                 address,
@@ -205,6 +212,7 @@ impl LiveStatus {
                 open,
             }));
         }
+
         summaries.retain(|summary| domain_access.has(summary.address.domain()));
         summaries.sort_by(|one, other| one.address.cmp(&other.address));
         Ok(summaries)
