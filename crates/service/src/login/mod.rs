@@ -479,6 +479,7 @@ impl Logins {
             Ok(owner) => owner,
             Err(reason) => return Ok(Some(Err(reason))),
         };
+
         let is_same = login.user.is_empty() || self.is_same_account(&login.user, &owner).await?;
         Ok(Some(
             is_same
@@ -488,15 +489,16 @@ impl Logins {
     }
 
     /// Whether two names mean one account, which need not exist. One of them may be an alias.
-    async fn is_same_account(&self, one: &str, other: &str) -> Result<bool, StoreError> {
-        let (Some(one), Some(other)) = (self.address_of(one), self.address_of(other)) else {
+    async fn is_same_account(&self, first: &str, second: &str) -> Result<bool, StoreError> {
+        let Some((first, second)) = self.address_of(first).zip(self.address_of(second)) else {
             return Ok(false);
         };
-        if self.directory.canonical(&one) == self.directory.canonical(&other) {
+        if self.directory.canonical(&first) == self.directory.canonical(&second) {
             return Ok(true);
         }
-        let one = self.directory.account(&one).await?;
-        Ok(one.is_some() && one == self.directory.account(&other).await?)
+
+        let account = self.directory.account(&first).await?;
+        Ok(account.is_some() && account == self.directory.account(&second).await?)
     }
 
     /// Whether an account has this very address. A token proves an address and no password, so it
@@ -601,6 +603,7 @@ impl Logins {
                 .map(|_| None)
                 .map_err(|error| unverified(None, error));
         };
+
         let hash = &found.credentials.password_hash;
         let digest = self.verified.digest(password.expose(), hash);
         if !self.verified.contains(&digest) {
@@ -616,6 +619,7 @@ impl Logins {
             }
             self.verified.remember(digest);
         }
+
         if self.passwords.can_upgrade(&found.credentials) && !is_ambiguous_match(hash, &password) {
             self.upgrades.begin(self.outdated(found, password));
         }
@@ -678,6 +682,7 @@ fn verdict(
     else {
         return wrong("no such account");
     };
+
     // The import has begun with the login on the old server.
     let is_first_login = matches!(matched, Some(MatchedCredential::OwnOnOldServer));
     let (app_password, server_signature) = match matched {
@@ -689,12 +694,14 @@ fn verdict(
             signature,
         }) => (app_password, Some(signature)),
     };
+
     if profile.state == AccountState::Disabled {
         return wrong("account is disabled");
     }
     if profile.logins_disabled {
         return wrong("logins of the account are off");
     }
+
     let logged_in = LoggedIn {
         basis: LoginBasis::new(&credentials, app_password.as_deref()),
         uses_ldap: credentials.uses_ldap(),
@@ -722,10 +729,13 @@ fn match_scram(
         let _ = ScramKeys::decoy(&[], 0).verify(proof);
         return None;
     };
+
     let own = (None, credentials.scram_sha_256.as_deref());
     let of_apps = credentials.app_passwords.iter();
-    let of_apps = of_apps.filter(|app| service.is_some_and(|one| app.services.contains(&one)));
+    let of_apps =
+        of_apps.filter(|app| service.is_some_and(|service| app.services.contains(&service)));
     let of_apps = of_apps.map(|app| (Some(&app.name), app.scram_sha_256.as_deref()));
+
     std::iter::once(own)
         .chain(of_apps)
         .find_map(|(name, keys)| {

@@ -102,11 +102,12 @@ mod tests {
 
     #[test]
     fn each_name_has_its_own_constant_salt() {
-        let (one, other) = (salts(b"a"), salts(b"b"));
-        let begin = one.begin("bob@here.example", None);
+        let own = salts(b"a");
+        let other = salts(b"b");
+        let begin = own.begin("bob@here.example", None);
         assert_eq!(begin, salts(b"a").begin("bob@here.example", None));
         assert_eq!((begin.salt.len(), begin.iterations), (SALT_SIZE, 5000));
-        assert_ne!(begin.salt, one.begin("rob@here.example", None).salt);
+        assert_ne!(begin.salt, own.begin("rob@here.example", None).salt);
         assert_ne!(begin.salt, other.begin("bob@here.example", None).salt);
     }
 

@@ -220,6 +220,7 @@ impl LoginThrottle {
                 name,
                 relation,
             };
+
             match relation {
                 Relation::Exempt => return Ok(attempt),
                 Relation::KnownSource => {
@@ -330,6 +331,7 @@ impl LoginThrottle {
                         blocked_for: known_source.used.time_until_room(per_source, now),
                         limit: per_source.limit,
                     });
+
             let all = sources.chain(accounts).chain(known_sources);
             all.filter(|throttled| throttled.used > 0).collect()
         })
@@ -343,6 +345,7 @@ impl LoginThrottle {
                 was_blocked |= !used.is_nothing(now);
                 *used = TokenBucket::default();
             };
+
             match key {
                 ThrottleKey::Source(network) => {
                     let of_source = |source: &Source| source.network == network;
@@ -448,6 +451,7 @@ impl LoginThrottle {
                 ))
             }
         };
+
         let growth = max_delay.saturating_sub(*first_delay);
         first_delay.saturating_add(growth.mul_f64(share))
     }
@@ -504,7 +508,9 @@ impl ThrottleTables {
 /// Makes the source a known one of the account. Its count is not reset: otherwise a device that
 /// logs in every minute would make room for an attacker in the same network.
 fn remember_source(tables: &mut ThrottleTables, attempt: &Attempt, now: Moment) {
-    if let (ThrottledName::Account(account), false) = (attempt.name, attempt.source.is_exempt()) {
+    if let ThrottledName::Account(account) = attempt.name
+        && !attempt.source.is_exempt()
+    {
         tables
             .known_sources
             .entry(&(attempt.source, account))
@@ -728,7 +734,8 @@ mod tests {
 
     #[test]
     fn an_unknown_name_is_throttled_like_an_account() {
-        let (known, unknown) = (throttle(), throttle());
+        let known = throttle();
+        let unknown = throttle();
         let ghost = unknown.unknown_name("Ghost@here.example");
         assert_eq!(ghost, unknown.unknown_name("ghost@here.example"));
         for from in [1, 1, 1, 1, 2, 3, 4, 4, 5] {
@@ -797,8 +804,9 @@ mod tests {
             wrong(text).unwrap();
         }
         assert!(wrong("d").is_err());
+
         let mut throttled = throttle.throttled(START);
-        throttled.sort_by_key(|one| one.limit);
+        throttled.sort_by_key(|entry| entry.limit);
         let of = |key, limit| Throttled {
             key,
             used: 3,
@@ -808,6 +816,7 @@ mod tests {
         let here = ThrottleKey::Source([192, 0, 2, 1].into());
         let account = ThrottleKey::Account(AccountId::from_key([1; 16]));
         assert_eq!(throttled, [of(here, 3), of(account, 5)]);
+
         assert!(throttle.unblock(here, START));
         assert!(!throttle.unblock(here, START));
         wrong("d").unwrap();
@@ -824,7 +833,8 @@ mod tests {
         let secret = Secret::new("wrong".to_owned());
         let attempt = throttle.admit(source(1), bob(), START).unwrap();
         throttle.finish(attempt, AttemptOutcome::Wrong(Some(&secret)), START);
-        let (here, account) = ([192, 0, 2, 1].into(), AccountId::from_key([1; 16]));
+        let here = [192, 0, 2, 1].into();
+        let account = AccountId::from_key([1; 16]);
         let listed = Throttled {
             key: ThrottleKey::KnownSource(here, account),
             used: 1,

@@ -52,7 +52,8 @@ impl CredentialUpgrades {
             return;
         };
         let turn = Arc::clone(&self.turn);
-        let (store, passwords) = (Arc::clone(&self.store), Arc::clone(&self.passwords));
+        let store = Arc::clone(&self.store);
+        let passwords = Arc::clone(&self.passwords);
         tokio::spawn(async move {
             let _held = (queued, turn.acquire_owned().await);
             upgrade_or_warn(&*store, &passwords, outdated).await;

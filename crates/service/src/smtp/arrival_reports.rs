@@ -112,17 +112,21 @@ impl SmtpService {
     ) -> StoreResult<Option<SenderNotice>> {
         let hostname = &self.options.hostname;
         let recipients = transaction.arrived(kind, hostname);
-        let (Some(user), ReversePath::Mailbox(sender), false) = (
-            transaction.user(),
-            &transaction.sender.reverse_path,
-            recipients.is_empty(),
-        ) else {
+        if recipients.is_empty() {
+            return Ok(None);
+        }
+        let Some(user) = transaction.user() else {
+            return Ok(None);
+        };
+        let ReversePath::Mailbox(sender) = &transaction.sender.reverse_path else {
             return Ok(None);
         };
         let Some(account) = self.directory.account(user).await? else {
             return Ok(None);
         };
-        let (id, now) = (self.mint(), self.clock.wall());
+
+        let id = self.mint();
+        let now = self.clock.wall();
         let named = |recipient: &AcceptedRecipient| {
             let address = recipient.named.clone()?;
             Some((address, recipient.options.clone()))
@@ -146,6 +150,7 @@ impl SmtpService {
             at: now,
             returned: ReturnedContent::Header(header),
         };
+
         let (body, delivery) = dsn_for_accounts(&report, &[account], now);
         store_generated_message(&*self.store, id, body, delivery, REPORT_TIMEOUT).await?;
         Ok(Some(SenderNotice {

@@ -62,7 +62,9 @@ impl SmtpService {
             destinations,
             ..
         } = message;
-        let (outbound, mut remote) = (self.outbound.get(), None);
+
+        let outbound = self.outbound.get();
+        let mut remote = None;
         let mut reverse_path = ReversePath::Null;
         if let Some(outbound) = outbound {
             if let Some(sender) = message.smarthost_sender
@@ -83,8 +85,8 @@ impl SmtpService {
 
         let mut sizer = SurrogateSizer::default();
         sizer.feed(&text);
-        let owners = destinations.accounts.iter().map(|one| Owner {
-            account: one.account,
+        let owners = destinations.accounts.iter().map(|receiver| Owner {
+            account: receiver.account,
             recipient: Some(message.to.clone()),
             uidl: None,
         });

@@ -45,9 +45,10 @@ impl SmtpHandler {
     ) -> Result<(), RecipientRefusal> {
         let is_stranger = self.scope().is_some_and(|scope| scope != Scope::Content);
         let is_checked = is_stranger || (!to.rule_owners.is_empty() && self.sends_as_account());
-        let (true, Some(inbound), Some(open)) =
-            (is_checked, &self.service.inbound, &mut self.transaction)
-        else {
+        let Some(inbound) = self.service.inbound.as_ref().filter(|_| is_checked) else {
+            return Ok(());
+        };
+        let Some(open) = &mut self.transaction else {
             return Ok(());
         };
 
@@ -242,6 +243,16 @@ impl CheckContext<'_> {
     }
 }
 
+/// A marked copy that goes to a spam account instead of its mailbox.
+struct SpamMove {
+    /// The spam account, and the domain whose rules name it.
+    spam_account: (AccountId, Domain),
+    /// The place of the recipient in the transaction.
+    recipient: usize,
+    mailbox: AccountId,
+    mark: Mark,
+}
+
 impl SmtpService {
     /// Gives each mailbox its mark, in its style. Copies for a spam account are moved there.
     async fn mark(
@@ -252,9 +263,8 @@ impl SmtpService {
     ) -> StoreResult<()> {
         let mut moves = Vec::new();
         for target in &verdict.marked {
-            let (Some(mailbox), Some(recipient)) =
-                (target.mailbox, transaction.recipients.get(target.recipient))
-            else {
+            let recipient = transaction.recipients.get(target.recipient);
+            let Some((mailbox, recipient)) = target.mailbox.zip(recipient) else {
                 transaction.marks.insert(None, Mark::Flag);
                 continue;
             };
@@ -265,27 +275,33 @@ impl SmtpService {
                 Mark::Tag(target.tag())
             };
             transaction.marks.insert(Some(mailbox), mark);
-            if let (MarkStyle::Account(spam), Some(domain)) =
-                (style, recipient.to.domain_with_rules(mailbox))
+
+            if let MarkStyle::Account(spam) = style
+                && let Some(domain) = recipient.to.domain_with_rules(mailbox)
             {
-                moves.push(((spam, domain.clone()), target.recipient, mailbox, mark));
+                moves.push(SpamMove {
+                    spam_account: (spam, domain.clone()),
+                    recipient: target.recipient,
+                    mailbox,
+                    mark,
+                });
             }
         }
 
-        moves.sort_by(|one, other| (&one.0, one.1).cmp(&(&other.0, other.1)));
-        for moves in moves.chunk_by(|one, other| one.0 == other.0) {
-            let Some(spam) = self.spam_mailbox(&moves[0].0, size).await? else {
+        moves.sort_by(|left, right| {
+            (&left.spam_account, left.recipient).cmp(&(&right.spam_account, right.recipient))
+        });
+        for moves in moves.chunk_by(|left, right| left.spam_account == right.spam_account) {
+            let Some(spam) = self.spam_mailbox(&moves[0].spam_account, size).await? else {
                 continue;
             };
             // Further recipients keep their copies.
-            let by_recipient = moves.chunk_by(|one, other| one.1 == other.1);
-            for &(_, recipient, mailbox, mark) in
-                by_recipient.take(MAX_COPIES_PER_MAILBOX).flatten()
-            {
-                let accounts = &mut transaction.recipients[recipient].to.accounts;
-                accounts.retain(|to| to.account != mailbox && to.account != spam.account);
+            let by_recipient = moves.chunk_by(|left, right| left.recipient == right.recipient);
+            for moved in by_recipient.take(MAX_COPIES_PER_MAILBOX).flatten() {
+                let accounts = &mut transaction.recipients[moved.recipient].to.accounts;
+                accounts.retain(|to| to.account != moved.mailbox && to.account != spam.account);
                 accounts.push(spam);
-                transaction.marks.insert(Some(spam.account), mark);
+                transaction.marks.insert(Some(spam.account), moved.mark);
             }
         }
         Ok(())

@@ -251,12 +251,16 @@ impl SmtpHandler {
     /// Users may send from their own addresses (RFC 6409 4.2), or with an empty sender, as reports
     /// do.
     async fn may_send_as(&mut self, sender: &Sender) -> Result<bool, SenderRefusal> {
-        let (Some(_), ReversePath::Mailbox(address)) = (&sender.user, &sender.reverse_path) else {
+        if sender.user.is_none() {
+            return Ok(true);
+        }
+        let ReversePath::Mailbox(address) = &sender.reverse_path else {
             return Ok(true);
         };
         let Some(account) = self.account else {
             return Ok(false);
         };
+
         let service = &self.service;
         let is_own = is_own_sender(address, account, &service.directory, &*service.store).await;
         is_own.map_err(|error| {
@@ -278,6 +282,7 @@ impl SmtpHandler {
             return Err(RecipientRefusal::TooMany);
         }
         self.rate_usage.recipients += 1;
+
         let recipient = match recipient {
             Recipient::Name(name) => {
                 let address = self.service.logins.in_default_domain(name);
@@ -291,9 +296,11 @@ impl SmtpHandler {
             Recipient::Mailbox(address) => Some(address.clone()),
             Recipient::Name(_) | Recipient::Postmaster => None,
         };
+
         self.check_entries(named.as_ref(), &to).await?;
         let to = Box::pin(self.hold_back(&recipient, to)).await?;
         let admitted = self.admit(named.as_ref(), &to).await;
+
         let open = self.transaction.as_mut().ok_or(RecipientRefusal::Fault)?;
         match admitted {
             Ok(is_repeated) => open.recipients.push(AcceptedRecipient {
@@ -319,6 +326,7 @@ impl SmtpHandler {
         if !is_repeated && self.has_all_copies(&to.accounts) {
             return Err(RecipientRefusal::AnotherMessage);
         }
+
         if !is_repeated && !to.remote.is_empty() {
             if open.user().is_none() && open.shares_target(named, &to.remote) {
                 return Err(RecipientRefusal::AnotherMessage);
@@ -326,6 +334,7 @@ impl SmtpHandler {
             self.check_sender(open, to.remote.len())
                 .map_err(RecipientRefusal::Remote)?;
         }
+
         let room = self
             .service
             .quotas
@@ -365,6 +374,7 @@ impl SmtpHandler {
             Recipient::Name(_) => return Err(RecipientRefusal::Unknown),
             Recipient::Postmaster => directory.resolve_postmaster().await,
         };
+
         let is_user = self.sends_as_account();
         match resolution {
             Ok(Resolution::Found(to)) if to.senders == AliasSenders::LoggedIn && !is_user => {
@@ -455,10 +465,12 @@ impl SmtpHandler {
         let copies = incoming(&rounds, message.sizes());
         let reservation = service.quotas.reserve(&copies).await;
         let reservation = reservation.map_err(CommitRefusal::NoRoom)?;
+
         let deliveries = transaction.deliveries(&rounds, message.received_at, outgoing);
         let timeout = Timeout(service.options.reply_timeout);
         let stored = message.finish(&*service.store, deliveries, timeout).await;
         reservation.settle(&stored);
+
         stored.map_err(|error| {
             let error = &error;
             self.emit(Event::MessageNotStored { begun_at, error });
@@ -501,6 +513,7 @@ impl SmtpHandler {
             Some(open) => std::mem::take(&mut open.recipients),
             None => Vec::new(),
         };
+
         let mut left = Vec::with_capacity(accepted.len());
         for (number, accepted) in accepted.into_iter().enumerate() {
             let recipient = accepted.recipient();
@@ -511,6 +524,7 @@ impl SmtpHandler {
                 }
             }
         }
+
         if let Some(open) = &mut self.transaction {
             open.recipients = left;
         }

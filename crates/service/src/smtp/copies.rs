@@ -30,6 +30,7 @@ pub(crate) fn rounds<'a>(
         };
         return vec![recipients.flat_map(copies).collect()];
     }
+
     let mut rounds: Vec<Vec<RecipientCopy<'a>>> = vec![Vec::new()];
     let mut seen = HashSet::new();
     let mut copies: HashMap<AccountId, usize> = HashMap::new();

@@ -57,11 +57,12 @@ impl Transaction {
     /// one entry of a message, and an entry belongs to one domain.
     pub(super) fn shares_target(&self, named: Option<&Address>, targets: &[Address]) -> bool {
         let domain = named.map(Address::domain);
-        let is_elsewhere =
-            |one: &&AcceptedRecipient| one.named.as_ref().map(Address::domain) != domain;
+        let is_elsewhere = |recipient: &&AcceptedRecipient| {
+            recipient.named.as_ref().map(Address::domain) != domain
+        };
         let others = self.distinct_recipients().filter(is_elsewhere);
         let others: HashSet<_> = others
-            .flat_map(|one| &one.to.remote)
+            .flat_map(|recipient| &recipient.to.remote)
             .map(Address::canonical)
             .collect();
         targets.iter().any(|to| others.contains(&to.canonical()))
@@ -75,18 +76,27 @@ impl Transaction {
         text: &OutgoingText,
     ) -> (Vec<QueuePart>, BTreeMap<Address, Forward>) {
         let need = self.needs(text.needs).tls;
-        let without_alias = self.recipients.iter().filter(|one| one.alias().is_none());
-        let direct = without_alias.flat_map(|one| &one.to.remote);
+        let without_alias = self
+            .recipients
+            .iter()
+            .filter(|recipient| recipient.alias().is_none());
+        let direct = without_alias.flat_map(|recipient| &recipient.to.remote);
         let mut parts = queue_parts(direct.clone(), sender, need);
-        let (mut forwards, mut seen) = (BTreeMap::new(), None::<HashSet<Address>>);
+
         let mut aliases: Vec<_> = self
             .recipients
             .iter()
-            .filter_map(|one| Some((one, one.alias()?)))
+            .filter_map(|recipient| Some((recipient, recipient.alias()?)))
             .collect();
         // Of two aliases with one target, the one that depends on it gets it.
-        aliases.sort_by_key(|(one, _)| !one.to.accounts.is_empty());
-        for (recipient, alias) in aliases.into_iter().filter(|(one, _)| !one.is_loop(text)) {
+        aliases.sort_by_key(|(recipient, _)| !recipient.to.accounts.is_empty());
+
+        let mut forwards = BTreeMap::new();
+        let mut seen: Option<HashSet<Address>> = None;
+        for (recipient, alias) in aliases
+            .into_iter()
+            .filter(|(recipient, _)| !recipient.is_loop(text))
+        {
             let seen = seen.get_or_insert_with(|| direct.clone().map(Address::canonical).collect());
             let targets = recipient.to.remote.iter();
             let targets: Vec<_> = targets.filter(|to| seen.insert(to.canonical())).collect();
@@ -172,6 +182,7 @@ impl SmtpHandler {
         else {
             return Ok(None);
         };
+
         match self.service.original_sender(address).await {
             // A catch-all does not get the bounces of forged mail.
             Ok(None) if open.sender.reverse_path == ReversePath::Null => {
@@ -188,12 +199,13 @@ impl SmtpHandler {
     /// Counts a message for each return address through which it goes to another server. Returns
     /// whether one of them has had too many.
     pub(super) fn is_returned_too_often(&self, transaction: &Transaction) -> bool {
-        let (rates, now) = (&self.service.rates, self.service.clock.now());
-        let is_returned = |one: &&AcceptedRecipient| {
-            transaction.user().is_none() && one.named.as_ref().is_some_and(is_return_address)
+        let rates = &self.service.rates;
+        let now = self.service.clock.now();
+        let is_returned = |recipient: &&AcceptedRecipient| {
+            transaction.user().is_none() && recipient.named.as_ref().is_some_and(is_return_address)
         };
         let returned = transaction.distinct_recipients().filter(is_returned);
-        let mut originals = returned.flat_map(|one| &one.to.remote);
+        let mut originals = returned.flat_map(|recipient| &recipient.to.remote);
         originals.any(|original| self.is_over_rate(rates.returned_message(original, now)))
     }
 }
@@ -248,16 +260,14 @@ impl SmtpService {
         text: OutgoingText,
         is_trusted: bool,
     ) -> StoreResult<Result<OutgoingMessage, CommitRefusal>> {
-        let (verdict, original) = (
-            transaction.verdict.as_ref(),
-            &transaction.sender.reverse_path,
-        );
-        let is_trusted = is_trusted || verdict.is_some_and(|one| one.is_genuine(original));
+        let verdict = transaction.verdict.as_ref();
+        let original = &transaction.sender.reverse_path;
+        let is_trusted = is_trusted || verdict.is_some_and(|verdict| verdict.is_genuine(original));
         let acts = self
             .inbound
             .as_ref()
-            .is_some_and(|one| one.mode != InboundMode::Observe);
-        let is_unverified = acts && verdict.is_some_and(|one| one.is_unverified(original));
+            .is_some_and(|inbound| inbound.mode != InboundMode::Observe);
+        let is_unverified = acts && verdict.is_some_and(|verdict| verdict.is_unverified(original));
         let is_marked = transaction.marks.contains_key(&None);
         let is_disowned = match (original, self.outbound.get()) {
             (ReversePath::Mailbox(sender), Some(outbound)) if is_marked => {
@@ -265,6 +275,7 @@ impl SmtpService {
             }
             _ => is_marked,
         };
+
         let addresses = transaction.forwarding_addresses();
         let mut senders = HashMap::new();
         for &(is_alias, address) in &addresses {
@@ -281,10 +292,12 @@ impl SmtpService {
                 Err(refusal) => return Ok(Err(CommitRefusal::Author(refusal))),
             };
         }
+
         let first = addresses.first();
         let first =
             first.and_then(|&(is_alias, address)| senders.get(&(is_alias, address.domain())));
         let reverse_path = first.unwrap_or(&ReversePath::Null);
+
         let needs = transaction.needs(text.needs);
         let (parts, mut forwards) = transaction.queue_parts(None, &text);
         for forward in forwards.values_mut() {
@@ -295,6 +308,7 @@ impl SmtpService {
                 forward.sender = Some(own.clone());
             }
         }
+
         Ok(Ok(OutgoingMessage {
             reverse_path: reverse_path.clone(),
             remote: Box::new(RemoteDelivery {

@@ -61,7 +61,10 @@ impl HeaderEnd {
             self.buffer.extend_from_slice(&text);
             text = std::mem::take(&mut self.buffer).into();
         }
-        let [mut field_name, mut empty_line, mut body] = <[Bytes; 3]>::default();
+
+        let mut field_name = Bytes::new();
+        let mut empty_line = Bytes::new();
+        let mut body = Bytes::new();
         let mut start = 0;
         while !self.is_reached() {
             let rest = &text[start..];
@@ -72,6 +75,7 @@ impl HeaderEnd {
                     text.truncate(start);
                     break;
                 }
+
                 let line = &rest[..end.unwrap_or(rest.len()).min(MAX_CHECKED_LINE_LENGTH)];
                 let line = line.strip_suffix(b"\r").unwrap_or(line);
                 let is_first = self.place == Place::FirstLine;
@@ -80,17 +84,20 @@ impl HeaderEnd {
                     field_name = Bytes::from_static(b"X-Mailbox-Line: ");
                 } else if !is_fold && !is_field(line) {
                     if !line.is_empty() {
-                        (empty_line, body) = (Bytes::from_static(b"\r\n"), text.split_off(start));
+                        empty_line = Bytes::from_static(b"\r\n");
+                        body = text.split_off(start);
                     }
                     self.place = Place::Body;
                     break;
                 }
             }
+
             let Some(end) = end else {
                 self.place = Place::InField;
                 break;
             };
-            (start, self.place) = (start + end + 1, Place::LineStart);
+            start += end + 1;
+            self.place = Place::LineStart;
         }
         [field_name, text, empty_line, body]
     }
@@ -144,7 +151,8 @@ mod tests {
             ),
             (&long, "no line end"),
         ] {
-            let (message, expected) = ([header, text].concat(), [header, "\r\n", text].concat());
+            let message = [header, text].concat();
+            let expected = [header, "\r\n", text].concat();
             for cut in 0..=message.len() {
                 assert_eq!(
                     written(message.as_bytes(), cut),

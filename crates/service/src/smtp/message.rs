@@ -78,6 +78,7 @@ impl IncomingMessage {
         for &id in ids {
             writers.push((id, store.begin(id).await?));
         }
+
         let mut message = Self {
             writers,
             added: Vec::new(),
@@ -113,12 +114,14 @@ impl IncomingMessage {
             .as_ref()
             .map_or(0, HeaderCompletion::buffered);
         let for_scan = self.text_scan.as_ref().map_or(0, |scan| scan.buffered());
+
         let in_copy = self
             .outgoing_copy
             .as_ref()
             .map_or(0, OutgoingCopy::buffered);
         let of_header = self.header_copy.as_ref().map_or(0, HeaderCopy::buffered);
         let copied = in_copy + of_header;
+
         by_writers + of_line + for_completion + for_scan + copied
     }
 
@@ -178,6 +181,7 @@ impl IncomingMessage {
         if self.writers.is_empty() {
             return Ok(());
         }
+
         if let Some(sizer) = &mut self.sizer {
             sizer.feed(&piece);
         }
@@ -192,6 +196,7 @@ impl IncomingMessage {
         if let Some(header) = &mut self.header_copy {
             header.feed(&piece);
         }
+
         self.kept += piece.len() as u64;
         if let [(_, only)] = &mut self.writers[..] {
             return only.write(piece).await;
@@ -290,6 +295,7 @@ impl IncomingMessage {
         if let Some(error) = self.failure.take() {
             return Err(error);
         }
+
         let mut receipt = None;
         let mut missing = None;
         let mut stored: Vec<(MessageId, Vec<AccountId>)> = Vec::new();
@@ -301,10 +307,11 @@ impl IncomingMessage {
             delivery.surrogate_size = round.surrogate_size;
             let owners: Vec<_> = delivery.owners.iter().map(|owner| owner.account).collect();
             let is_local = delivery.remote.is_none();
+
             match round.writer.commit(delivery, timeout).await {
-                Ok(one) => {
+                Ok(committed) => {
                     stored.push((round.id, owners));
-                    receipt = Some(one);
+                    receipt = Some(committed);
                 }
                 // This copy was only for mailboxes that have been removed since RCPT.
                 Err(error) if is_local && error.kind() == ErrorKind::Missing => {
@@ -320,6 +327,7 @@ impl IncomingMessage {
                 }
             }
         }
+
         let closed = || StoreError::new(ErrorKind::Unavailable(Reason::Engine), "store a message");
         receipt.ok_or_else(|| missing.unwrap_or_else(closed))
     }

@@ -141,9 +141,13 @@ impl SmtpHandler {
     /// unchecked in `Streaming`: otherwise an upgrade could stop all large mail.
     async fn feed_held(&mut self, piece: Bytes) {
         let service = &self.service;
-        let (MessageState::AwaitingChecks(held), Some(inbound), Some(transaction)) =
-            (&mut self.message, &service.inbound, &mut self.transaction)
-        else {
+        let MessageState::AwaitingChecks(held) = &mut self.message else {
+            return;
+        };
+        let Some(inbound) = &service.inbound else {
+            return;
+        };
+        let Some(transaction) = &mut self.transaction else {
             return;
         };
 
@@ -171,10 +175,11 @@ impl SmtpHandler {
 
     /// From `AwaitingHeader` to `Streaming`, or to `Failed` after an error or a cancellation.
     async fn write_start(&mut self) {
-        let (MessageState::AwaitingHeader(start), Some(transaction)) = (
-            mem::replace(&mut self.message, MessageState::Failed),
-            &mut self.transaction,
-        ) else {
+        let state = mem::replace(&mut self.message, MessageState::Failed);
+        let MessageState::AwaitingHeader(start) = state else {
+            return;
+        };
+        let Some(transaction) = &mut self.transaction else {
             return;
         };
 

@@ -44,6 +44,7 @@ impl SmtpService {
             Some(authors) => check_authors(authors, sender, &self.directory, &*self.store).await?,
             None => Err(AuthorRefusal::Malformed),
         };
+
         let needs = transaction.needs(text.needs);
         let (mut parts, forwards) = transaction.queue_parts(Some(account), &text);
         let options = SenderOptions {
@@ -54,6 +55,7 @@ impl SmtpService {
         for part in &mut parts {
             part.hint = part.hint.with_priority(priority);
         }
+
         let outgoing = |signing_domain| {
             let outgoing = OutgoingMessage {
                 reverse_path: transaction.sender.reverse_path.clone(),
@@ -74,9 +76,13 @@ impl SmtpService {
     /// The signature of a message, as it is sent; empty if it is not signed.
     async fn signature(&self, domain: Option<Domain>, text: Option<TextToSign>) -> Box<[u8]> {
         let domain = domain.filter(|_| self.outbound.get().is_none_or(|all| all.uses_dkim()));
-        let (Some(signer), Some(domain), Some(text)) = (&self.signer, domain, text) else {
+        let Some(signer) = &self.signer else {
             return Box::default();
         };
+        let Some((domain, text)) = domain.zip(text) else {
+            return Box::default();
+        };
+
         let signature = signer.sign(&domain, text).await;
         signature.unwrap_or_default().into()
     }
@@ -92,11 +98,13 @@ impl SmtpHandler {
         let service = Arc::clone(&self.service);
         let open = self.transaction.as_ref();
         let open = open.filter(|open| open.sender.user.is_some());
-        let (Some(check), Some(open), Recipient::Mailbox(address)) =
-            (service.recipient_check(), open, recipient)
-        else {
+        let Some((check, open)) = service.recipient_check().zip(open) else {
             return Err(self.refuse_relay().await);
         };
+        let Recipient::Mailbox(address) = recipient else {
+            return Err(self.refuse_relay().await);
+        };
+
         let outbound = service.outbound.get();
         if outbound.is_some_and(|outbound| outbound.is_suppressed(address)) {
             return Err(RecipientRefusal::Remote(RemoteRefusal::Suppressed));
@@ -105,6 +113,7 @@ impl SmtpHandler {
         if needs_tls.is_some_and(|outbound| outbound.is_sent_in_clear(address.domain())) {
             return Err(RecipientRefusal::Remote(RemoteRefusal::RequireTls));
         }
+
         let checked = self.check_domain(check, address.domain()).await;
         checked.map_err(RecipientRefusal::Remote)?;
         Ok(Destinations::remote(address.clone()))
@@ -156,12 +165,14 @@ impl SmtpHandler {
         if self.is_held(&open.sender) {
             return Err(RemoteRefusal::Held);
         }
+
         let mail_source = self.mail_source(open.user());
         let before = open
             .distinct_recipients()
             .map(|recipient| recipient.to.remote.len());
         let count = before.sum::<usize>() + more;
-        let (rates, now) = (&self.service.rates, self.service.clock.now());
+        let rates = &self.service.rates;
+        let now = self.service.clock.now();
         if self.is_over_rate(rates.allows_remote(&mail_source, count, now)) {
             return Err(RemoteRefusal::TooMany);
         }
@@ -183,6 +194,7 @@ impl SmtpHandler {
         {
             return Ok(());
         }
+
         let clock = &*self.service.clock;
         let begun_at = clock.now();
         let timeout = RECIPIENT_CHECK_TIMEOUT.saturating_sub(open.waited_for_dns);
@@ -199,9 +211,14 @@ impl SmtpHandler {
         text: OutgoingText,
         begun_at: Moment,
     ) -> Result<Stored, CommitRefusal> {
-        if transaction.recipients.iter().all(|one| one.is_loop(&text)) {
+        if transaction
+            .recipients
+            .iter()
+            .all(|recipient| recipient.is_loop(&text))
+        {
             return Err(CommitRefusal::Loop);
         }
+
         let outgoing = match self.account.zip(transaction.user()) {
             Some(sender) => self.service.submitted(transaction, sender, text).await,
             None => {
@@ -220,6 +237,7 @@ impl SmtpHandler {
                 .commit_rounds(transaction, message, None, begun_at)
                 .await;
         }
+
         let mail_source = self.mail_source(transaction.user());
         let parts = outgoing.remote.parts.iter();
         let count = parts.map(|part| part.recipients.len()).sum();
@@ -229,14 +247,19 @@ impl SmtpHandler {
         {
             return Err(CommitRefusal::TooManyRemote);
         }
+
         let OutgoingTexts { whole, to_sign } = message.outgoing_texts();
         outgoing.remote.prepended = self.service.signature(signing_domain, to_sign).await;
+
         let outbound = self.service.outbound.get().cloned();
         let queued = outbound.map(|outbound| (outbound, outgoing.clone()));
         let stored = self
             .commit_rounds(transaction, message, Some(outgoing), begun_at)
             .await;
-        if let (Ok(_), Some((outbound, outgoing))) = (&stored, queued) {
+
+        if stored.is_ok()
+            && let Some((outbound, outgoing)) = queued
+        {
             let received_at = message.received_at;
             send(&outbound, (transaction.id, received_at), outgoing, whole);
         }

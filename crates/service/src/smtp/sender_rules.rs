@@ -33,6 +33,7 @@ pub(crate) async fn check_authors(
     if authors.is_empty() || authors.len() > MAX_AUTHORS {
         return Ok(Err(AuthorRefusal::Malformed));
     }
+
     if is_local_user(id, account) {
         let is_own = |author: &Address| directory.canonical(author) == directory.canonical(account);
         if let Some((field, _)) = authors.iter().find(|(_, author)| !is_own(author)) {
@@ -40,7 +41,9 @@ pub(crate) async fn check_authors(
         }
         return Ok(Ok(served_parent(account.domain(), directory).await?));
     }
-    let (mut here, mut elsewhere) = (None, Vec::new());
+
+    let mut here = None;
+    let mut elsewhere = Vec::new();
     let mut is_agent = false;
     for (field, author) in authors {
         match directory.resolve(author).await? {
@@ -58,8 +61,12 @@ pub(crate) async fn check_authors(
     if elsewhere.is_empty() {
         return Ok(Ok(here));
     }
+
     let listed = further_senders(store, id).await?;
-    let listed: Vec<Address> = listed.iter().map(|one| directory.canonical(one)).collect();
+    let listed: Vec<Address> = listed
+        .iter()
+        .map(|address| directory.canonical(address))
+        .collect();
     let is_foreign = |author: &&Address| !listed.contains(&directory.canonical(author));
     Ok(match elsewhere.into_iter().find(is_foreign) {
         None => Ok(here),
@@ -101,11 +108,11 @@ pub(crate) async fn is_own_sender(
     Ok(match directory.resolve(sender).await? {
         Resolution::Found(to) => to.include(account),
         Resolution::NotLocal => {
-            let (listed, sender) = (
-                further_senders(store, account).await?,
-                directory.canonical(sender),
-            );
-            listed.iter().any(|one| directory.canonical(one) == sender)
+            let listed = further_senders(store, account).await?;
+            let sender = directory.canonical(sender);
+            listed
+                .iter()
+                .any(|address| directory.canonical(address) == sender)
         }
         Resolution::Unknown | Resolution::Disabled => false,
     })
@@ -132,12 +139,14 @@ impl AgentFilter {
                 .zip(std::iter::repeat(field))
         });
         let parts: Vec<_> = parts.take(MAX_AUTHORS).collect();
+
         let mut foreign = Vec::new();
         for (part, field) in parts {
             if self.is_foreign(&part).await? {
                 foreign.push(field);
             }
         }
+
         let removes = |field: Field<'_>| foreign.contains(&field);
         let mut editor = HeaderEditor::new(None);
         Ok([Some(start.clone()), None].map(|piece| editor.edit(piece, &removes)))

@@ -115,7 +115,8 @@ impl Transaction {
         &mut self,
         service: &SmtpService,
     ) -> Vec<(Option<Mark>, Vec<MessageId>)> {
-        let (mut texts, mut further_ids) = (Vec::<(_, Vec<_>)>::new(), Vec::new());
+        let mut texts: Vec<(_, Vec<_>)> = Vec::new();
+        let mut further_ids = Vec::new();
         for round in self.rounds(&service.directory) {
             let mark = self.mark_of(round.first());
             let id = if texts.is_empty() {
@@ -163,21 +164,21 @@ impl Transaction {
             received_at,
         };
         let fields = header.fields();
+
         let is_first = ids.first() == Some(&self.id);
         let is_remote = is_first && self.remote_recipients().next().is_some();
         let needs_header = is_first && (self.reports_arrival() || self.may_get_reply());
         let steps = OptionalSteps {
             sizer: self.sender.smtputf8.then(SurrogateSizer::default),
             completion: self.sender.user.as_ref().map(|user| {
-                let (id, hostname) = (self.id, &service.options.hostname);
-                HeaderCompletion::new(&user.address, id, hostname, received_at)
+                let hostname = &service.options.hostname;
+                HeaderCompletion::new(&user.address, self.id, hostname, received_at)
             }),
             agent_filter: self.account.filter(|_| is_remote).map(|account| {
-                let (directory, store) = (service.directory.clone(), service.store.clone());
                 Box::new(AgentFilter {
                     account,
-                    directory,
-                    store,
+                    directory: service.directory.clone(),
+                    store: service.store.clone(),
                 })
             }),
             text_scan: is_remote.then(Box::default),
@@ -188,6 +189,7 @@ impl Transaction {
                 OutgoingCopy::new(may_be_signed)
             }),
         };
+
         let arrival = (received_at, smtp_details(hop));
         IncomingMessage::begin(&*service.store, ids, fields, steps, arrival).await
     }

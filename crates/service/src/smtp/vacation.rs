@@ -32,7 +32,10 @@ impl Transaction {
     /// Whether the header decides about a vacation reply.
     pub(super) fn may_get_reply(&self) -> bool {
         self.sender.reverse_path != ReversePath::Null
-            && self.recipients.iter().any(|one| one.responder().is_some())
+            && self
+                .recipients
+                .iter()
+                .any(|recipient| recipient.responder().is_some())
     }
 }
 
@@ -48,8 +51,12 @@ impl SmtpHandler {
         let is_genuine = transaction
             .verdict
             .as_ref()
-            .map_or_else(is_trusted, |one| one.allows_reply(path));
-        let (ReversePath::Mailbox(to), true) = (path, is_genuine) else {
+            .map_or_else(is_trusted, |verdict| verdict.allows_reply(path));
+        if !is_genuine {
+            return;
+        }
+
+        let ReversePath::Mailbox(to) = path else {
             return;
         };
         let original = &Fields::of(header);
@@ -57,6 +64,7 @@ impl SmtpHandler {
         if !reply.is_wanted() {
             return;
         }
+
         for recipient in &transaction.recipients {
             match self.service.reply_for(transaction, recipient, &reply).await {
                 Ok(None) => {}
@@ -81,7 +89,7 @@ impl SmtpService {
         recipient: &AcceptedRecipient,
         reply: &VacationReply<'_>,
     ) -> StoreResult<Option<MessageId>> {
-        let (Some(account), Some(named)) = (recipient.responder(), &recipient.named) else {
+        let Some((account, named)) = recipient.responder().zip(recipient.named.as_ref()) else {
             return Ok(None);
         };
         let rules = self
@@ -89,9 +97,14 @@ impl SmtpService {
             .inbound_rules(&SetOwner::Account(account))
             .await?;
         let now = self.clock.wall();
-        let Some(vacation) = rules.vacation.as_ref().filter(|one| one.is_active(now)) else {
+        let Some(vacation) = rules
+            .vacation
+            .as_ref()
+            .filter(|vacation| vacation.is_active(now))
+        else {
             return Ok(None);
         };
+
         let Some(from) = self.addressed_as(account, named, reply).await? else {
             return Ok(None);
         };
@@ -101,6 +114,7 @@ impl SmtpService {
         if !self.note_reply(account, vacation, reply).await? {
             return Ok(None);
         }
+
         let id = self.mint();
         let text = reply.compose(&from, &vacation.text, (id, &self.options.hostname), now);
         let message = AutomaticMessage {
@@ -159,6 +173,7 @@ impl SmtpService {
         };
         let mut keys: Vec<_> = reply.senders().map(key).collect();
         keys.dedup();
+
         let now = self.clock.wall();
         for &key in &keys {
             let last = self.store.seen_at(key).await?;
@@ -169,6 +184,7 @@ impl SmtpService {
         if !self.rates.vacation_reply(account, self.clock.now()) {
             return Ok(false);
         }
+
         for key in keys {
             self.store.put_seen(key, now, REPLY_INTERVAL).await?;
         }

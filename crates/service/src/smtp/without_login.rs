@@ -78,6 +78,7 @@ impl SmtpHandler {
                 })?
             }
         };
+
         let account = account.filter(|account| account.may_send);
         self.account = account.as_ref().map(|account| account.id);
         sender.user = account.map(|account| Login {

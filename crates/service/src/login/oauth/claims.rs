@@ -33,7 +33,7 @@ enum OneOrMany {
 impl OneOrMany {
     fn texts(&self) -> &[String] {
         match self {
-            Self::One(one) => std::slice::from_ref(one),
+            Self::One(text) => std::slice::from_ref(text),
             Self::Many(many) => many,
         }
     }
@@ -54,6 +54,7 @@ impl Claims {
         if self.nbf.is_some_and(|begins| begins - leeway > now) {
             return Err("the token is not valid yet");
         }
+
         if self.iss.as_ref() != Some(&options.issuer) {
             return Err("the token is from another issuer");
         }

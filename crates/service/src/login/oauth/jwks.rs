@@ -96,7 +96,8 @@ impl PublicKey {
     fn read(jwk: Jwk) -> Option<Self> {
         let is_for_signatures = jwk.r#use.as_deref().is_none_or(|name| name == "sig");
         let operations = jwk.key_ops.as_deref();
-        let may_verify = operations.is_none_or(|all| all.iter().any(|one| one == "verify"));
+        let may_verify =
+            operations.is_none_or(|all| all.iter().any(|operation| operation == "verify"));
         (is_for_signatures && may_verify).then_some(())?;
         Some(Self {
             material: Material::read(&jwk)?,
@@ -129,7 +130,8 @@ impl Material {
     fn read(jwk: &Jwk) -> Option<Self> {
         let octets = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_deref()?).ok();
         let point = |length: usize| {
-            let (x, y) = (octets(&jwk.x)?, octets(&jwk.y)?);
+            let x = octets(&jwk.x)?;
+            let y = octets(&jwk.y)?;
             let fits = x.len() == length && y.len() == length;
             fits.then(|| [&[4][..], &x, &y].concat())
         };

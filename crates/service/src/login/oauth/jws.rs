@@ -61,14 +61,17 @@ pub(super) fn verified_payload(token: &str, keys: &KeySet) -> Result<Vec<u8>, &'
     let (signed, signature) = token.rsplit_once('.').ok_or(NO_TOKEN)?;
     let (header, payload) = signed.split_once('.').ok_or(NO_TOKEN)?;
     let octets = |text: &str| URL_SAFE_NO_PAD.decode(text).map_err(|_| NO_TOKEN);
-    let (header, payload) = (octets(header)?, octets(payload)?);
+    let header = octets(header)?;
+    let payload = octets(payload)?;
     let signature = octets(signature)?;
+
     let header: TokenHeader = serde_json::from_slice(&header).map_err(|_| NO_TOKEN)?;
     if header.crit.is_some() {
         return Err("the header of the token requires an unsupported extension");
     }
     let algorithm = Algorithm::from_name(&header.alg);
     let algorithm = algorithm.ok_or("the algorithm of the token is not supported")?;
+
     let kid = header.kid.as_deref();
     if keys.has_signed(algorithm, kid, signed.as_bytes(), &signature) {
         Ok(payload)

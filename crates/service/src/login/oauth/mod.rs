@@ -135,7 +135,8 @@ pub(crate) mod tests {
 
         pub(crate) fn jwks(&self) -> Vec<u8> {
             let point = self.p256.public_key().as_ref();
-            let (x, y) = (text(&point[1..33]), text(&point[33..]));
+            let x = text(&point[1..33]);
+            let y = text(&point[33..]);
             let edwards = text(self.ed25519.public_key().as_ref());
             let keys = json!({ "keys": [
                 { "kty": "oct", "kid": "shared", "k": "c2VjcmV0" },

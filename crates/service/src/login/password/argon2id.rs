@@ -14,6 +14,7 @@ pub(super) fn hash(
     let mut salt = [0; 16];
     getrandom::fill(&mut salt).map_err(not_hashed)?;
     let salt = Salt::new(&salt).map_err(not_hashed)?;
+
     let mut output = [0; Params::DEFAULT_OUTPUT_LEN];
     compute(
         Algorithm::Argon2id,
@@ -24,6 +25,7 @@ pub(super) fn hash(
         memory,
     )
     .map_err(not_hashed)?;
+
     let hash = PasswordHash {
         algorithm: ARGON2ID_IDENT,
         version: Some(Version::V0x13.into()),
@@ -61,7 +63,10 @@ pub(super) fn compute(
 /// A hash in the PHC string format that no password matches, with the costs of a real one. It is
 /// written and not computed: that would take as long as a login, at each start.
 pub(super) fn decoy(params: &Params) -> String {
-    let (salt, hash) = ("A".repeat(22), "A".repeat(43));
-    let (m, t, p) = (params.m_cost(), params.t_cost(), params.p_cost());
-    format!("$argon2id$v=19$m={m},t={t},p={p}${salt}${hash}")
+    let salt = "A".repeat(22);
+    let hash = "A".repeat(43);
+    let memory = params.m_cost();
+    let passes = params.t_cost();
+    let lanes = params.p_cost();
+    format!("$argon2id$v=19$m={memory},t={passes},p={lanes}${salt}${hash}")
 }

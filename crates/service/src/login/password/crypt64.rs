@@ -25,10 +25,12 @@ pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
             let value = ALPHABET.iter().position(|known| known == letter)?;
             bits = bits << 6 | value;
         }
+
         for _ in 1..group.len() {
             octets.push(u8::try_from(bits % 256).ok()?);
             bits /= 256;
         }
+
         // A single letter at the end has no octet, and unused bits are zero.
         if bits != 0 || group.len() == 1 {
             return None;

@@ -37,6 +37,7 @@ fn first(password: &[u8], salt: &[u8]) -> [u8; 16] {
         both.update(part);
     }
     let both: [u8; 16] = both.finalize().into();
+
     let mut digest = Md5::new();
     for part in [password, b"$1$", salt] {
         digest.update(part);
@@ -44,6 +45,7 @@ fn first(password: &[u8], salt: &[u8]) -> [u8; 16] {
     for piece in password.chunks(both.len()) {
         digest.update(&both[..piece.len()]);
     }
+
     // For each bit of the length, the lowest first.
     let mut length = password.len();
     while length > 0 {

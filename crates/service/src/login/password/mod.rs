@@ -121,6 +121,7 @@ impl Passwords {
         )
         .map_err(|error| PasswordError::Hash(error.to_string()))?;
         let decoy = decoy(&params);
+
         Ok(Self {
             params,
             workers: HashWorkers::start(options.workers, options.queue, options.cpu_work)?,
@@ -159,12 +160,14 @@ impl Passwords {
         let begin = self
             .scram_iterations
             .map(|_| self.scram_parameters(name, Some(&others)));
+
         // An administrator asked for it, who may wait: no limit on the queue.
         let hashed = self.workers.run(move |memory| {
             let hash = hash(&params, saslprep(password.expose()).as_bytes(), memory)?;
             Ok::<_, PasswordError>((hash, begin.map(|begin| keys(&password, &begin))))
         });
         let (password_hash, scram_sha_256) = hashed.await??;
+
         Ok(Credentials {
             password_hash,
             scram_sha_256,
@@ -591,7 +594,8 @@ pub(crate) mod tests {
 
     #[test]
     fn a_login_that_has_waited_too_long_is_not_computed() {
-        let ((passwords, busy), clock) = (busy(), clock());
+        let (passwords, busy) = busy();
+        let clock = clock();
         let early = client(1, &clock);
         let mut check = Box::pin(passwords.verify_user(&early, secret("x"), None));
         assert!((&mut check).now_or_never().is_none());
@@ -603,7 +607,8 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn many_logins_of_one_source_delay_another_source_by_one_check() {
-        let ((passwords, busy), clock) = (busy(), clock());
+        let (passwords, busy) = busy();
+        let clock = clock();
         let order = parking_lot::Mutex::new(Vec::new());
         let log_in = async |last| {
             let client = client(last, &clock);

@@ -271,6 +271,7 @@ impl<'a> Hash<'a> {
             ),
             Self::Md5Crypt { .. } | Self::Digest { .. } => return Ok(()),
         };
+
         let scheme = self.scheme();
         let error = HashError::TooExpensive { scheme, limit };
         is_affordable.then_some(()).ok_or(error)
@@ -292,11 +293,13 @@ impl<'a> Hash<'a> {
             (_, None, Some(scheme)) => return Err(HashError::Malformed(scheme)),
             _ => {}
         }
+
         if let Some((name, function, is_salted)) = DIGESTS.iter().find(|(known, ..)| *known == name)
         {
             let digest = digest(*function, encoding, *is_salted, text);
             return digest.ok_or(HashError::Malformed(name));
         }
+
         let scheme = if name == "CRYPT" { "DES-CRYPT" } else { name };
         Err(HashError::Unsupported(scheme.to_owned()))
     }
@@ -323,6 +326,7 @@ impl<'a> Hash<'a> {
         let is_hexadecimal = hexadecimal.is_some();
         let base64 = || octets_of_base64(text).filter(|_| text.ends_with('='));
         let digest = hexadecimal.or_else(base64).ok_or(HashError::NotAHash)?;
+
         match digest.len() {
             35 if is_hexadecimal => Ok(Self::Digest {
                 function: DigestFunction::Sha256,
@@ -426,7 +430,8 @@ fn fields<const N: usize>(text: &str) -> Option<[&str; N]> {
 fn argon2(text: &str) -> Option<Hash<'_>> {
     let hash = PasswordHash::new(text).ok()?;
     let is_current = hash.version == Some(Version::V0x13.into());
-    let (salt, output) = (hash.salt?, hash.hash?);
+    let salt = hash.salt?;
+    let output = hash.hash?;
     (is_current && salt.len() >= argon2::MIN_SALT_LEN).then_some(())?;
     Some(Hash::Argon2 {
         algorithm: Algorithm::new(hash.algorithm).ok()?,
@@ -491,7 +496,8 @@ fn bcrypt_of<'a>(cost: &str, salt: &str, digest: &str, key: BcryptKey<'a>) -> Op
 fn yescrypt(text: &str) -> Option<Hash<'_>> {
     let [params, salt, digest] = fields(text)?;
     let params: yescrypt::Params = params.parse().ok()?;
-    let (blocks, size) = (params.n(), params.r());
+    let blocks = params.n();
+    let size = params.r();
     let usual = yescrypt::Params::new(yescrypt::Mode::default(), blocks, size, 1).ok()?;
     let digest = crypt64::decode(digest).filter(|digest| digest.len() == 32)?;
     (params == usual && blocks >= MIN_YESCRYPT_BLOCKS).then_some(Hash::Yescrypt {
@@ -538,6 +544,7 @@ fn digest<'a>(
     } else {
         octets_of_base64(text)?
     };
+
     let salt = (digest.len() >= length).then(|| digest.split_off(length))?;
     let salt = match is_salted {
         true => DigestSalt::AfterPassword(salt),

@@ -140,6 +140,7 @@ impl ShaCryptFunction {
                 (digest.to_vec(), 2)
             }
         };
+
         let third = digest.len() / 3;
         let mut ordered = Vec::with_capacity(digest.len());
         for place in 0..third {
@@ -217,7 +218,8 @@ mod tests {
         let lines = HASHES.lines();
         for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let (name, hash) = line.split_once('\t').expect(line);
-            let (hash, password) = (&*usual_spelling(hash), password(name));
+            let hash = &*usual_spelling(hash);
+            let password = password(name);
             schemes.insert(Hash::imported(hash).expect(line).scheme());
             assert!(verify(hash, password, &mut memory).unwrap(), "{line}");
             let other = password.replacen('e', "a", 1);
