@@ -24,6 +24,12 @@ pub trait Clock: Send + Sync {
 
     /// Resolves after `duration`.
     fn sleep(&self, duration: Duration) -> Sleep<'_>;
+
+    /// The length of a period of minutes that tests of the whole program have to wait for. Only
+    /// their clock shortens it. Timeouts are never passed here, since peers keep their speed.
+    fn period(&self, real: Duration) -> Duration {
+        real
+    }
 }
 
 /// A clock for tests that moves only when [`ManualClock::advance`] is called. Clones are the same

@@ -2,6 +2,7 @@
 //! time.
 
 use std::future::{Future, poll_fn};
+use std::num::NonZeroU32;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -16,6 +17,8 @@ const MANUAL_CLOCKS_BEGIN: u64 = 1_000_000_000_000_000;
 #[derive(Debug, Clone)]
 pub struct ProcessClock {
     source: TimeSource,
+    /// See [`Clock::period`].
+    period_divisor: NonZeroU32,
 }
 
 #[derive(Debug, Clone)]
@@ -30,14 +33,35 @@ impl ProcessClock {
     pub fn system() -> Self {
         Self {
             source: TimeSource::System,
+            period_divisor: NonZeroU32::MIN,
+        }
+    }
+
+    /// The clock of a server. In a debug build, a test may divide its [periods](Clock::period) by
+    /// the number in `TEST_PERIOD_DIVISOR`.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a variable of tests, not a setting"
+    )]
+    pub fn of_server() -> Self {
+        let divisor = std::env::var("TEST_PERIOD_DIVISOR").ok();
+        let divisor = divisor.filter(|_| cfg!(debug_assertions));
+        Self {
+            source: TimeSource::System,
+            period_divisor: divisor
+                .and_then(|number| number.parse().ok())
+                .unwrap_or(NonZeroU32::MIN),
         }
     }
 
     /// A clock for tests that moves only when [`ManualClock::advance`] is called.
     pub fn manual() -> (Self, ManualClock) {
         let manual = ManualClock::starting_at(UnixTime::from_micros(MANUAL_CLOCKS_BEGIN));
-        let source = TimeSource::Manual(manual.clone());
-        (Self { source }, manual)
+        let clock = Self {
+            source: TimeSource::Manual(manual.clone()),
+            ..Self::system()
+        };
+        (clock, manual)
     }
 
     /// The current moment.
@@ -84,6 +108,10 @@ impl Clock for ProcessClock {
 
     fn sleep(&self, duration: Duration) -> Sleep<'_> {
         Box::pin(self.wait_until(self.now().after(duration)))
+    }
+
+    fn period(&self, real: Duration) -> Duration {
+        real / self.period_divisor.get()
     }
 }
 

@@ -48,6 +48,8 @@ struct Setup {
     port_offset: u16,
     /// How far the server's clock is ahead.
     clock_ahead: Duration,
+    /// Divides the periods for which tests would wait minutes.
+    period_divisor: u32,
     folder: TempDir,
     keyspace: Option<Keyspace>,
 }
@@ -296,6 +298,12 @@ impl Server {
         self.setup.clock_ahead += time;
         self.start_again();
     }
+
+    /// Restarts the server with the periods of `Clock::period` divided. That needs a debug build.
+    pub fn shorten_periods(&mut self, divisor: u32) {
+        self.setup.period_divisor = divisor;
+        self.start_again_after(Duration::ZERO);
+    }
 }
 
 impl Drop for Server {
@@ -317,6 +325,7 @@ impl Setup {
             arguments: Vec::new(),
             port_offset: free_offset(),
             clock_ahead: Duration::ZERO,
+            period_divisor: 1,
             folder,
             keyspace,
         }
@@ -351,6 +360,7 @@ impl Setup {
 
         // A server that is killed does not remove its folder.
         command.env("TMPDIR", self.folder.path());
+        command.env("TEST_PERIOD_DIVISOR", self.period_divisor.to_string());
         if !self.clock_ahead.is_zero() {
             set_ahead(&mut command, self.clock_ahead);
         }

@@ -34,9 +34,9 @@ impl StatusWorker {
         let api = Api::new(services, Arc::clone(&monitoring.store_control), monitoring);
         api.monitoring.status.started_at.get_or_init(|| api.now());
         Self {
-            api,
             reporter: tokio::sync::Mutex::default(),
-            notifier: tokio::sync::Mutex::default(),
+            notifier: tokio::sync::Mutex::new(Notifier::new(&*api.clock)),
+            api,
         }
     }
 
@@ -95,7 +95,7 @@ impl StatusWorker {
         let notices = async {
             self.remember_notice_addresses().await;
             loop {
-                clock.sleep(notices::CHECK_INTERVAL).await;
+                clock.sleep(clock.period(notices::CHECK_INTERVAL)).await;
                 self.check_notices().await;
             }
         };

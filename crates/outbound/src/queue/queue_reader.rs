@@ -14,6 +14,7 @@ use super::retry::MAX_RETRY_DELAY;
 use super::scheduler::Admission;
 use crate::Outbound;
 use crate::events::queue_failed;
+use crate::route::host_status::MIN_UNREACHABLE_TIME;
 
 /// The time between two scans. New mail does not wait for a scan.
 const SCAN_INTERVAL: Duration = Duration::from_secs(10);
@@ -43,7 +44,8 @@ impl Outbound {
             }
             let now = self.now();
             self.state().new_messages.forget_old(now);
-            let is_cut_off = self.state().hosts.is_cut_off(now);
+            let min_time = self.clock.period(MIN_UNREACHABLE_TIME);
+            let is_cut_off = self.state().hosts.is_cut_off(min_time, now);
             self.events.unreachable(is_cut_off);
             tokio::select! {
                 () = self.clock.sleep(SCAN_INTERVAL) => {}

@@ -20,7 +20,7 @@ const SMTP_PORT: u16 = 25;
 const MIN_UNREACHABLE_NETWORKS: usize = 5;
 
 /// How long no server must have answered before this machine counts as cut off.
-const MIN_UNREACHABLE_TIME: Duration = Duration::from_mins(10);
+pub(crate) const MIN_UNREACHABLE_TIME: Duration = Duration::from_mins(10);
 
 /// The recent failures of other servers, by address.
 #[derive(Debug)]
@@ -151,8 +151,8 @@ impl HostStatusCache {
     }
 
     /// Whether this machine can reach no other server, mostly since its port 25 is blocked.
-    pub(crate) fn is_cut_off(&self, now: Moment) -> bool {
-        let is_long = now.since(self.failing_since) >= MIN_UNREACHABLE_TIME;
+    pub(crate) fn is_cut_off(&self, min_time: Duration, now: Moment) -> bool {
+        let is_long = now.since(self.failing_since) >= min_time;
         self.failed.len() >= MIN_UNREACHABLE_NETWORKS && is_long
     }
 }
@@ -232,16 +232,16 @@ mod tests {
             cache.fail_to_connect(address(1), failure, now);
         }
         assert!(
-            !cache.is_cut_off(later),
+            !cache.is_cut_off(MIN_UNREACHABLE_TIME, later),
             "it may be the fault of one network"
         );
         for network in 2..9 {
             cache.fail_to_connect(address(network), failure, now);
         }
-        assert!(!cache.is_cut_off(now));
-        assert!(cache.is_cut_off(later));
+        assert!(!cache.is_cut_off(MIN_UNREACHABLE_TIME, now));
+        assert!(cache.is_cut_off(MIN_UNREACHABLE_TIME, later));
         cache.succeed(address(3), None);
-        assert!(!cache.is_cut_off(later));
+        assert!(!cache.is_cut_off(MIN_UNREACHABLE_TIME, later));
     }
 
     #[test]
@@ -253,7 +253,7 @@ mod tests {
             let failure = (ConnectFailure::NoRoute, &timeout());
             cache.fail_to_connect(address, failure, now);
         }
-        assert!(!cache.is_cut_off(now.after(MIN_UNREACHABLE_TIME)));
+        assert!(!cache.is_cut_off(MIN_UNREACHABLE_TIME, now.after(MIN_UNREACHABLE_TIME)));
         assert!(!cache.has_ipv6(now));
         assert!(cache.has_ipv6(now.after(IPV6_RETRY_DELAY)));
     }

@@ -370,7 +370,7 @@ impl<'a> Startup<'a> {
         reloadable: &Reloadable,
     ) -> Outcome<Self> {
         let metrics = Arc::clone(&reloadable.metrics);
-        let clock = ProcessClock::system();
+        let clock = ProcessClock::of_server();
 
         let tls_client = outbound::tls(settings, &clock)?;
         let client_certificates = &reloadable.client_certificates;

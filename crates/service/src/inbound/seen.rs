@@ -52,7 +52,7 @@ impl SeenSenders {
     /// None if that cannot be known.
     pub(super) async fn is_early(&self, key: SeenKey, delay: Duration) -> Option<bool> {
         if let Some(age) = self.age(key, ATTEMPT_TTL).await.ok()? {
-            return Some(age < delay);
+            return Some(age < self.clock.period(delay));
         }
         if !self
             .new_attempts

@@ -12,18 +12,22 @@ use crate::skip::{in_two_centers, keeps, present_if};
 
 const BOB: &str = "bob@here.example";
 
-/// A little more than a sender is deferred. The nodes of a cluster need the same time, so there it
-/// has to pass.
+/// A little more than a sender is deferred.
 const RETRY_AFTER: Duration = Duration::from_secs(125);
+
+/// The nodes of a cluster need the same time as Cassandra, so there the delay is shortened instead.
+const PERIOD_DIVISOR: u32 = 20;
 
 /// RFC 6647 5.
 #[test]
 fn a_retry_from_another_address_in_the_other_data_center_is_accepted() {
-    let Some((near, far)) = in_two_centers(&Configuration::default(), &enforcing()) else {
+    let Some((near, mut far)) = in_two_centers(&Configuration::default(), &enforcing()) else {
         return;
     };
+    far.shorten_periods(PERIOD_DIVISOR);
+
     defers_at_first(&near);
-    thread::sleep(RETRY_AFTER);
+    thread::sleep(RETRY_AFTER / PERIOD_DIVISOR);
     accepts_once(&far);
 }
 
@@ -35,8 +39,8 @@ fn a_retry_from_another_address_after_a_restart_is_accepted() {
     let mut server = Server::configured_with(&Configuration::default(), &enforcing());
     defers_at_first(&server);
     if settings::cluster().is_some() {
-        thread::sleep(RETRY_AFTER);
-        server.start_again_after(Duration::ZERO);
+        thread::sleep(RETRY_AFTER / PERIOD_DIVISOR);
+        server.shorten_periods(PERIOD_DIVISOR);
     } else {
         server.start_again_after(RETRY_AFTER);
     }

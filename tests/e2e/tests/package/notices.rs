@@ -1,4 +1,4 @@
-//! After `setup`, the administrator fetches notices with mpop. Each takes five real minutes.
+//! After `setup`, the administrator fetches notices with mpop.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ fn install_certificate(days: u32) -> String {
 #[track_caller]
 pub(crate) fn fetch_until(machine: &DebianMachine, words: &[&str]) -> String {
     let mut mail = String::new();
-    let wait = Wait::up_to(Duration::from_mins(12)).every(Duration::from_secs(5));
+    let wait = Wait::up_to(Duration::from_mins(5)).every(Duration::from_secs(5));
     let has_arrived = wait.is_met(|| {
         mail += &machine.run(MPOP).text();
         words.iter().all(|words| mail.contains(words))
@@ -58,7 +58,8 @@ fn disk_certificate_and_smarthost_are_reported_with_remedies_and_again_when_they
 
     // Of this disk, 1 GiB is below the default of `low_water`.
     machine.typed(&format!(
-        "touch /run/wants-notices /run/refuse
+        "echo 10 > /run/wants-notices
+        touch /run/refuse
         mkdir -p /var/lib/cassmail
         mount -t tmpfs -o size=2G,mode=700,uid=cassmail,gid=cassmail tmpfs /var/lib/cassmail
         {SETUP} --no-start

@@ -17,7 +17,13 @@ start() {
     rm -f "$number"
     install -d -m 0750 -o cassmail -g cassmail /run/cassmail
     # Most tests count messages, and some take long enough to get a notice.
-    [ -e /run/wants-notices ] || export CASSMAIL_NOTICES__TO='[]'
+    # The others write into this file by how much the periods of notices are divided.
+    if [ -e /run/wants-notices ]; then
+        TEST_PERIOD_DIVISOR=$(cat /run/wants-notices)
+        export TEST_PERIOD_DIVISOR
+    else
+        export CASSMAIL_NOTICES__TO='[]'
+    fi
     # As the unit says: this user, and one privilege.
     setsid sh -c 'echo $$ > "$0"; exec "$@"' "$number" \
         setpriv --reuid "$(value User)" --regid "$(value Group)" --init-groups \

@@ -2,7 +2,9 @@
 //! nodes, and over restarts.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use cassmail_mail::Clock;
 use cassmail_store::sets::ItemSet;
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +26,7 @@ const MAX_NOTICES_PER_DAY: usize = 12;
 const RESERVED_NOTICES_PER_DAY: usize = 4;
 
 /// Minimum seconds between two attempts, since another node may still be making the last one.
-const MIN_PAUSE_SECONDS: u64 = 120;
+const MIN_PAUSE: Duration = Duration::from_mins(2);
 
 /// Times are in seconds since 1970. They are compared by their distance, so that a clock that was
 /// ahead once does not stop the notices.
@@ -88,12 +90,13 @@ impl Ledger {
 
     /// Whether it is too early for another attempt. Each attempt with an unknown outcome doubles
     /// the pause; otherwise such attempts would use up the daily limit.
-    pub(super) fn is_paused(&self, now: u64) -> bool {
+    pub(super) fn is_paused(&self, clock: &dyn Clock, now: u64) -> bool {
         let unconfirmed = self
             .sent_within_day(now)
             .filter(|at| *at > self.told_at)
             .count();
-        now.abs_diff(self.attempted_at) < MIN_PAUSE_SECONDS << unconfirmed.min(MAX_NOTICES_PER_DAY)
+        let min_pause = clock.period(MIN_PAUSE).as_secs();
+        now.abs_diff(self.attempted_at) < min_pause << unconfirmed.min(MAX_NOTICES_PER_DAY)
     }
 
     pub(super) fn is_notice_due(

@@ -21,6 +21,7 @@ mod watch;
 
 use std::time::Duration;
 
+use cassmail_mail::Clock;
 use cassmail_service::administration::administrators::Principal;
 use cassmail_service::{Letter, NoticeRoutes};
 use cassmail_store::ErrorKind;
@@ -40,13 +41,19 @@ use crate::server::{Api, ApiResult};
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Decides about the notices of one process.
-#[derive(Default)]
 pub(super) struct Notifier {
     search: ProblemSearch,
     watch: Watch,
 }
 
 impl Notifier {
+    pub(super) fn new(clock: &dyn Clock) -> Self {
+        Self {
+            search: ProblemSearch::default(),
+            watch: Watch::new(clock),
+        }
+    }
+
     /// Looks for problems, and sends a notice if one is due and it is this node's turn.
     pub(super) async fn check(&mut self, api: &Api) -> ApiResult<()> {
         let is_complete = self.search.run_if_due(api).await;
@@ -79,7 +86,7 @@ impl Notifier {
     ) -> ApiResult<()> {
         let mut ledger = Ledger::read(api).await?;
         let now = node_reports::now(api);
-        if ledger.is_paused(now) {
+        if ledger.is_paused(&*api.clock, now) {
             return Ok(());
         }
         if ledger.mark_gone(&self.watch) {

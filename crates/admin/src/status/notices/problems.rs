@@ -137,7 +137,7 @@ impl ProblemSearch {
         if begun_at >= self.rests_until {
             self.was_complete = search(api).await;
             let rest = api.clock.now().since(begun_at).saturating_mul(REST_FACTOR);
-            self.rests_until = api.clock.now().after(rest.min(MAX_REST));
+            self.rests_until = api.clock.now().after(rest.min(api.clock.period(MAX_REST)));
         }
         self.was_complete
     }

@@ -1,16 +1,18 @@
 //! Decides which node of a cluster may send a notice now.
 
+use std::time::Duration;
+
 use super::problems::NodeProblems;
 use crate::api::status::AttentionKind as Kind;
 use crate::server::Api;
 use crate::status::node_reports::{self, NodeReport};
 
-/// Seconds for which it is the turn of one node to send.
-const TURN_SECONDS: u64 = 60;
+/// For how long it is the turn of one node to send.
+const TURN: Duration = Duration::from_mins(1);
 
-/// Seconds at the end of a turn in which no notice is begun, since clocks differ, and the next
+/// The time at the end of a turn in which no notice is begun, since clocks differ, and the next
 /// node has to see the ledger.
-const HANDOVER_SECONDS: u64 = 25;
+const HANDOVER: Duration = Duration::from_secs(25);
 
 /// What becomes of a node's notice to another server; the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +68,10 @@ pub(super) fn has_turn(api: &Api, nodes: &[NodeReport]) -> bool {
 
     let place = senders.filter(|node| node.process < *own_process).count() as u64;
     let now = node_reports::now(api);
-    let is_own_turn = now / TURN_SECONDS % count == place;
-    let is_before_handover = now % TURN_SECONDS < TURN_SECONDS - HANDOVER_SECONDS;
+    let turn = api.clock.period(TURN).as_secs().max(1);
+    let handover = api.clock.period(HANDOVER).as_secs();
+
+    let is_own_turn = now / turn % count == place;
+    let is_before_handover = now % turn < turn - handover;
     is_own_turn && is_before_handover
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::iter;
 use std::time::Duration;
 
-use cassmail_mail::Moment;
+use cassmail_mail::{Clock, Moment};
 
 use super::problems::Problem;
 
@@ -31,6 +31,7 @@ impl ProblemId {
 /// What this process has seen of problems.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
+    min_duration: Duration,
     observed_at: Moment,
     /// Since when no problem can have been missed.
     complete_since: Option<Moment>,
@@ -48,6 +49,13 @@ pub(super) struct LastingProblem<'a> {
 }
 
 impl Watch {
+    pub(super) fn new(clock: &dyn Clock) -> Self {
+        Self {
+            min_duration: clock.period(MIN_DURATION),
+            ..Self::default()
+        }
+    }
+
     /// Records which problems are open now.
     pub(super) fn observe(&mut self, problems: &[Problem], now: Moment) {
         self.observed_at = now;
@@ -68,7 +76,7 @@ impl Watch {
             .collect();
 
         self.last_seen_at
-            .retain(|_, at| now.since(*at) < MIN_DURATION);
+            .retain(|_, at| now.since(*at) < self.min_duration);
         self.last_seen_at
             .extend(open.into_iter().map(|(id, _)| (id, now)));
     }
@@ -96,7 +104,7 @@ impl Watch {
     }
 
     fn has_lasted(&self, since: Option<&Moment>) -> bool {
-        since.is_some_and(|since| self.observed_at.since(*since) >= MIN_DURATION)
+        since.is_some_and(|since| self.observed_at.since(*since) >= self.min_duration)
     }
 }
 

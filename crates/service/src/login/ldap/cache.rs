@@ -14,7 +14,7 @@ use super::server::WRONG_PASSWORD;
 use crate::login::LoginFailure;
 
 /// How long an accepted login is cached, from the time of the request.
-const ANSWER_TTL: Duration = Duration::from_mins(5);
+pub(super) const ANSWER_TTL: Duration = Duration::from_mins(5);
 
 /// Maximum number of wrong guesses that are sent to LDAP until their count is reset.
 pub(super) const MAX_GUESSES: u32 = 3;
@@ -62,7 +62,7 @@ pub(super) struct GuessCount {
 #[derive(Clone, Copy)]
 struct AcceptedLogin {
     digest: [u8; 32],
-    at: Moment,
+    expires_at: Moment,
 }
 
 struct Refusal {
@@ -147,11 +147,11 @@ impl LoginCache {
         self.guesses = previous;
     }
 
-    pub(super) fn accept(&mut self, key: CacheKey, asked_at: Moment) {
+    pub(super) fn accept(&mut self, key: CacheKey, expires_at: Moment) {
         self.refusals.retain(|refusal| refusal.digest != key.digest);
         *self.last_accepted_mut(key) = Some(AcceptedLogin {
             digest: key.digest,
-            at: asked_at,
+            expires_at,
         });
     }
 
@@ -234,7 +234,7 @@ impl GuessCount {
 
 impl AcceptedLogin {
     fn is_fresh(&self, now: Moment) -> bool {
-        now.since(self.at) < ANSWER_TTL
+        now < self.expires_at
     }
 }
 

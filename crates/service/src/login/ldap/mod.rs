@@ -14,7 +14,7 @@ use cassmail_telemetry::Metrics;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
-use cache::{CacheKey, LoginCache, MAX_GUESSES, RefusalReason};
+use cache::{ANSWER_TTL, CacheKey, LoginCache, MAX_GUESSES, RefusalReason};
 pub(crate) use directory::LdapDirectory;
 pub use directory::LdapOptions;
 pub use mismatches::OTHER_ENTRY;
@@ -151,7 +151,7 @@ impl Ldap {
             }
             Ok(LdapAnswer::Found(user)) => {
                 cache.restore_guesses(previous_guesses);
-                cache.accept(key, asked_at);
+                cache.accept(key, asked_at.after(self.clock.period(ANSWER_TTL)));
                 directory.mismatches.forget(query.address);
                 Ok(user.id)
             }

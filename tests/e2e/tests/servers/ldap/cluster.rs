@@ -8,8 +8,10 @@ use cassmail_testbed::{Maildrop, Port, STARTUP, Wire};
 use super::logins::{ACCEPTED, REFUSED, app_password, assert_login, deliver, log_in};
 use super::site::{ANN, BOB, CONFIGURATION, HOST, PASSWORD, SERVICE_LOGIN, Site, import, table};
 
+const PERIOD_DIVISOR: u32 = 10;
+
 #[test]
-#[ignore = "needs Cassandra, and waits for five minutes"]
+#[ignore = "needs Cassandra"]
 fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrives() {
     let Some(site) = Site::with("samba") else {
         return;
@@ -17,12 +19,14 @@ fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrive
 
     let samba = site.samba();
     let table = table(&[format!("ldaps://{HOST}")], SERVICE_LOGIN);
-    let first = site.cassmail(samba.address, &table);
+    let mut first = site.cassmail(samba.address, &table);
+    first.shorten_periods(PERIOD_DIVISOR);
     import(&first);
     let phone_password = app_password(&first, BOB);
-    let second = first
+    let mut second = first
         .next_to(&CONFIGURATION, &site.settings(samba.address, &table))
         .expect("CASSMAIL_STORE=cassandra");
+    second.shorten_periods(PERIOD_DIVISOR);
 
     let logins = [
         (&first, PASSWORD),
@@ -37,11 +41,11 @@ fn five_minutes_after_samba_disables_a_user_no_node_accepts_them_but_mail_arrive
     samba.user(&["disable", "bob"]);
 
     thread::scope(|scope| {
-        // The scope ends after five minutes, including the time that the logins take.
-        scope.spawn(|| thread::sleep(Duration::from_mins(5)));
+        // The scope ends after the period, including the time that the logins take.
+        scope.spawn(|| thread::sleep(Duration::from_mins(5) / PERIOD_DIVISOR));
 
         // Logins in between must not extend the lifetime of a cached login.
-        thread::sleep(Duration::from_mins(3));
+        thread::sleep(Duration::from_mins(3) / PERIOD_DIVISOR);
         for (node, password) in logins {
             log_in(node, BOB, password);
         }

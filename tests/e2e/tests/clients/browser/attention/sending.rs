@@ -90,9 +90,12 @@ fn a_configuration_that_holds_all_mail_is_shown_until_it_is_changed() {
 
 /// The server says so only after ten minutes without an answer from five networks.
 #[test]
-#[ignore = "waits for ten minutes"]
+#[ignore = "takes long"]
 fn mail_is_sent_now_when_other_servers_can_be_reached_again() {
-    let Some(site) = clinic() else { return };
+    let Some(mut site) = clinic() else { return };
+    site.server.shorten_periods(60);
+    site.log_in(ADMINISTRATOR);
+
     let addresses = [1, 2, 3, 4, 5].map(|network| (Ipv4Addr::new(127, network, 35, 1), SMTP_PORT));
     // Nobody else may listen there.
     if addresses
@@ -106,7 +109,7 @@ fn mail_is_sent_now_when_other_servers_can_be_reached_again() {
         site.names.add(domain, Record::Address(*address));
         site.submit(ANN, &[&format!("office@{domain}")]);
     }
-    site.wait_for_up_to(Duration::from_mins(15), "the server is cut off", || {
+    site.wait_for_up_to(Duration::from_mins(5), "the server is cut off", || {
         site.server.log().contains("no other server can be reached")
     });
     let item = site.see("outbound_unreachable", "");
