@@ -55,6 +55,9 @@ pub enum Prefetch {
     /// The account is read, too. In a cluster that saves a request for most accounts, and costs one
     /// more for other addresses.
     Account,
+    /// The account is read as for a delivery: without the view of its mailbox, whose cost grows
+    /// with the mailbox.
+    Recipient,
 }
 
 /// The result of resolving an address.
@@ -252,6 +255,11 @@ impl Directory {
             let lookup = match prefetch {
                 Prefetch::Nothing => self.store.resolve(address.clone()).await?.map(Into::into),
                 Prefetch::Account => self.store.look_up_address(address.clone()).await?,
+                Prefetch::Recipient => {
+                    self.store
+                        .look_up_address_for_delivery(address.clone())
+                        .await?
+                }
             };
             match lookup {
                 Some(lookup) if lookup.entry.is_in_use() => return Ok(Some((address, lookup))),
@@ -323,7 +331,7 @@ impl Directory {
             return Ok(Resolution::Disabled);
         }
         let expansion = Expansion::new(self, domain, forwards);
-        match self.find(address, domain).await? {
+        match self.find(address, domain, Prefetch::Recipient).await? {
             Some(lookup) => expansion.of(lookup).await,
             None => Ok(Resolution::Unknown),
         }
@@ -429,7 +437,7 @@ impl Directory {
         };
 
         let mut reached = match self.login_entry(address, prefetch).await? {
-            Some((_, lookup)) => self.follow_all(lookup).await?,
+            Some((_, lookup)) => self.follow_all(lookup, Prefetch::Account).await?,
             None => Reached::default(),
         };
         let owner = match reached.accounts[..] {
@@ -489,16 +497,17 @@ impl Directory {
         &self,
         address: &Address,
         domain: &DomainEntry,
+        prefetch: Prefetch,
     ) -> Result<Option<AddressLookup>, StoreError> {
         let own = [Some(address.clone()), self.without_tag(address)];
-        if let Some(entry) = self.first_in_use(own).await? {
+        if let Some(entry) = self.first_in_use(own, prefetch).await? {
             return Ok(Some(entry));
         }
         let fallbacks = [
             self.role_fallback(address, domain),
             domain.catch_all.clone(),
         ];
-        let mut fallback = self.first_in_use(fallbacks).await?;
+        let mut fallback = self.first_in_use(fallbacks, prefetch).await?;
         // An alias restricts only mail that names it.
         if let Some(lookup) = &mut fallback
             && let AddressEntry::Alias { senders, .. } = &mut lookup.entry
@@ -521,16 +530,19 @@ impl Directory {
             catch_all: None,
             ..DomainEntry::clone(&domain)
         };
-        let has_holder = self.find(&address, &without_catch_all).await?.is_some();
-        Ok(domain.catch_all.clone().filter(|_| !has_holder))
+        let holder = self
+            .find(&address, &without_catch_all, Prefetch::Recipient)
+            .await?;
+        Ok(domain.catch_all.clone().filter(|_| holder.is_none()))
     }
 
     async fn first_in_use(
         &self,
         candidates: [Option<Address>; 2],
+        prefetch: Prefetch,
     ) -> Result<Option<AddressLookup>, StoreError> {
         for candidate in candidates.into_iter().flatten() {
-            let found = self.read_entry(&candidate, Prefetch::Account).await?;
+            let found = self.read_entry(&candidate, prefetch).await?;
             if let Some((_, lookup)) = found
                 && lookup.entry.is_in_use()
             {

@@ -94,8 +94,8 @@ statements! {
     /// whether a bucket was listed again.
     ReadDirectory: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere) FROM mbox_dir \
         WHERE uid = ?";
-    /// At each login and cold mail: the directory with the copy of its account. No statement may
-    /// name `copied` without both cells of the copy: a read repair could spread it without them.
+    /// At each login: the directory with the copy of its account. No statement may name
+    /// `copied` without both cells of the copy: a read repair could spread it without them.
     ReadMailbox: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, profile, \
         credentials, counted, WRITETIME(profile), WRITETIME(credentials), WRITETIME(counted), \
         edits, address_mark FROM mbox_dir WHERE uid = ?";
@@ -103,6 +103,12 @@ statements! {
     ReadMailboxHead: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
         profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
         WRITETIME(counted), edits, address_mark FROM mbox_dir WHERE uid = ? LIMIT ?";
+    /// For a delivery: the copy of the account and the end of the directory, so that the cost does
+    /// not grow with the mailbox.
+    ReadNewestBuckets: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
+        profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
+        WRITETIME(counted), edits, address_mark FROM mbox_dir WHERE uid = ? \
+        ORDER BY bucket DESC LIMIT ?";
     /// In one mutation with the original, and at its time.
     PutProfileCopy: Write = "INSERT INTO mbox_dir (uid, profile) VALUES (?, ?) USING TIMESTAMP ?";
     /// As above.

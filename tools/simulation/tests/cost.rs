@@ -20,7 +20,7 @@ fn measure(scenario: &str) -> Cost {
 #[test]
 fn each_mail_of_each_node_is_counted_once_and_finds_its_mailbox_cold() {
     let cost = measure("2 mails 2");
-    for statement in ["ReadMailbox", "PutRow"] {
+    for statement in ["ReadNewestBuckets", "PutRow"] {
         let requests = cost.statements[statement].requests;
         assert!((requests - 1.0).abs() < 0.01, "{statement}: {cost:#?}");
     }

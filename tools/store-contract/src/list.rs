@@ -150,6 +150,7 @@ macro_rules! for_all_tests {
             a_look_up_by_address_follows_each_change_of_its_owner,
             a_shared_store_finds_the_referrers_of_a_target,
             a_view_lists_what_was_committed_before_its_look_up,
+            a_look_up_for_a_delivery_hides_no_mail_from_a_listing,
         ]);
         $crate::$each!(run, traces: [
             a_new_store_has_no_traces,

@@ -10,11 +10,15 @@ use crate::Fixture;
 use crate::fixture::{credentials, disabling, rehashed};
 use crate::samples::{address, hello};
 
-/// The account, after a check that both verbs agree on it.
+/// The account, after a check that all verbs agree on it.
 async fn looked_up(fixture: &Fixture, id: AccountId) -> Option<(Profile, Credentials)> {
     let found = fixture.store().look_up(id).await.expect("an answer");
     let found = found.map(|found| (found.profile, found.credentials));
     assert!(found == fixture.store().account(id).await.expect("an answer"));
+
+    let receiver = fixture.store().look_up_for_delivery(id).await;
+    let receiver = receiver.expect("an answer");
+    assert!(found == receiver.map(|receiver| (receiver.profile, receiver.credentials)));
     found
 }
 
@@ -52,28 +56,52 @@ pub async fn a_view_lists_what_was_committed_before_its_look_up(fixture: Fixture
     }
 }
 
+/// Accounts::look_up_for_delivery, Promise: a listing from its view lacks no mail, also if sessions
+/// that remove many messages have moved the mailbox on.
+pub async fn a_look_up_for_a_delivery_hides_no_mail_from_a_listing(fixture: Fixture) {
+    let store = fixture.store();
+    let alice = fixture.account("alice").await;
+
+    let mut kept = Vec::new();
+    for count in [70, 0] {
+        kept.push(fixture.deliver(alice, hello()).await);
+        let mut removed = Vec::new();
+        for _ in 0..count {
+            removed.push(fixture.deliver(alice, hello()).await);
+        }
+        fixture.remove(alice, &removed).await;
+    }
+
+    let found = store.look_up_for_delivery(alice).await.expect("an answer");
+    let listed = store.list_from(alice, found.expect("an account").view);
+    let listed = listed.await.expect("a listing").into_iter();
+    assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), kept);
+}
+
 /// Accounts::look_up_address, Promise: the record is that of Accounts::resolve, and an account that
-/// it returns is that of Accounts::look_up.
+/// it returns is that of Accounts::look_up. Accounts::look_up_address_for_delivery promises the
+/// same.
 pub async fn a_look_up_by_address_follows_each_change_of_its_owner(fixture: Fixture) {
     let store = fixture.store();
     let [old, new] = ["alice@example.org", "alicia@example.org"].map(address);
     let compare = async || {
         for address in [&old, &new] {
             let entry = store.resolve(address.clone()).await.expect("an answer");
-            let lookup = store
-                .look_up_address(address.clone())
-                .await
-                .expect("an answer");
-            assert_eq!(lookup.as_ref().map(|lookup| &lookup.entry), entry.as_ref());
+            for lookup in [
+                store.look_up_address(address.clone()).await,
+                store.look_up_address_for_delivery(address.clone()).await,
+            ] {
+                let lookup = lookup.expect("an answer");
+                assert_eq!(lookup.as_ref().map(|lookup| &lookup.entry), entry.as_ref());
 
-            if let Some(AddressLookup {
-                entry: AddressEntry::Account { id, .. },
-                account: Some(account),
-            }) = lookup
-            {
-                assert!(
-                    looked_up(&fixture, id).await == Some((account.profile, account.credentials))
-                );
+                if let Some(AddressLookup {
+                    entry: AddressEntry::Account { id, .. },
+                    account: Some(account),
+                }) = lookup
+                {
+                    let expected = looked_up(&fixture, id).await;
+                    assert!(expected == Some((account.profile, account.credentials)));
+                }
             }
         }
     };

@@ -7,7 +7,7 @@ use cassmail_store::directory::AddressEntry;
 use cassmail_store::{AccountLookup, AddressLookup, StoreResult};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::{Directory, MAX_ALIAS_DEPTH};
+use super::{Directory, MAX_ALIAS_DEPTH, Prefetch};
 
 /// How many members of an alias are read at the same time.
 const MAX_CONCURRENT_READS: usize = 16;
@@ -43,7 +43,11 @@ pub(super) async fn read_concurrently<T>(
 
 impl Directory {
     /// Follows aliases to accounts. An address that was seen is not followed again, so loops end.
-    pub(super) async fn follow_all(&self, start: AddressLookup) -> StoreResult<Reached> {
+    pub(super) async fn follow_all(
+        &self,
+        start: AddressLookup,
+        prefetch: Prefetch,
+    ) -> StoreResult<Reached> {
         let mut seen = BTreeSet::new();
         let mut reached = Reached::default();
         let mut level = vec![start];
@@ -64,7 +68,10 @@ impl Directory {
             if next.is_empty() {
                 break;
             }
-            let reads = next.into_iter().map(|it| self.follow(it)).collect();
+            let reads = next
+                .into_iter()
+                .map(|target| self.follow(target, prefetch))
+                .collect();
             for target in read_concurrently(reads).await? {
                 match target {
                     Target::Local(entry) => level.extend(entry),
@@ -77,10 +84,10 @@ impl Directory {
         Ok(reached)
     }
 
-    async fn follow(&self, target: Address) -> StoreResult<Target> {
+    async fn follow(&self, target: Address, prefetch: Prefetch) -> StoreResult<Target> {
         Ok(match self.in_its_domain(&target).await? {
             Some((_, domain)) if domain.is_disabled => Target::InDisabledDomain,
-            Some((target, domain)) => Target::Local(self.find(&target, &domain).await?),
+            Some((target, domain)) => Target::Local(self.find(&target, &domain, prefetch).await?),
             None => Target::Remote(target),
         })
     }

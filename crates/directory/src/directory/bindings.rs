@@ -51,7 +51,9 @@ impl Directory {
     /// address is free, so such targets are deleted before it is used again.
     pub(super) async fn has_ended(&self, target: &Target) -> StoreResult<bool> {
         let removed_before = match target.binding {
-            Binding::Account(id) => return Ok(self.store.look_up(id).await?.is_none()),
+            Binding::Account(id) => {
+                return Ok(self.store.look_up_for_delivery(id).await?.is_none());
+            }
             Binding::Address => return Ok(false),
             Binding::Open => 0,
             Binding::SuccessorOf(generation) => generation,
@@ -168,7 +170,7 @@ impl Directory {
     /// Checks whether an account that was recorded earlier still exists.
     async fn as_of_now(&self, recorded: Option<SoleAccount>) -> StoreResult<Option<SoleAccount>> {
         Ok(match recorded {
-            Some(SoleAccount::Id(id)) if self.store.look_up(id).await?.is_none() => {
+            Some(SoleAccount::Id(id)) if self.store.look_up_for_delivery(id).await?.is_none() => {
                 Some(SoleAccount::Removed)
             }
             account => account,

@@ -10,7 +10,7 @@ use cassmail_store::{AccountLookup, AddressLookup, NewAlias, StoreFuture, StoreR
 
 use super::aliases::{Reached, read_concurrently};
 use super::inbound_rules::{RuleOwners, owner_of};
-use super::{Destinations, Directory, MAX_ALIAS_DEPTH, Resolution};
+use super::{Destinations, Directory, MAX_ALIAS_DEPTH, Prefetch, Resolution};
 use crate::receiver::Receiver;
 
 /// Whether the forwards of accounts apply.
@@ -74,7 +74,10 @@ impl<'a> Expansion<'a> {
     /// The accounts and other servers that get the mail for an entry.
     pub(super) async fn of(mut self, start: AddressLookup) -> StoreResult<Resolution> {
         self.to.senders = start.entry.senders();
-        let mut reached = self.directory.follow_all(start).await?;
+        let mut reached = self
+            .directory
+            .follow_all(start, Prefetch::Recipient)
+            .await?;
         self.to.remote = reached.remote;
         self.has_disabled = reached.has_disabled_domain;
         if reached.accounts.len() > 1 {
@@ -211,7 +214,10 @@ impl<'a> Expansion<'a> {
         }
 
         let alias = NewAlias::from(addresses).into_entry(0);
-        let mut reached = self.directory.follow_all(alias.into()).await?;
+        let mut reached = self
+            .directory
+            .follow_all(alias.into(), Prefetch::Recipient)
+            .await?;
         reached.accounts.extend(accounts);
         self.lookups.append(&mut reached.lookups);
         Ok(reached)
@@ -229,7 +235,7 @@ impl<'a> Expansion<'a> {
     ) -> StoreResult<Option<FoundAccount>> {
         let found = match lookup {
             Some(lookup) => Some(*lookup),
-            None => self.directory.store.look_up(id).await?,
+            None => self.directory.store.look_up_for_delivery(id).await?,
         };
         let found = found.filter(|found| found.profile.state == AccountState::Enabled);
         let Some(AccountLookup { profile, count, .. }) = found else {

@@ -22,7 +22,7 @@ use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
 use crate::error::{Verb, corrupt};
 use crate::heal::breaker::Fallback;
-use crate::mail::buckets::BucketDirectory;
+use crate::mail::buckets::{BucketDirectory, DirectoryCells, NewestBucket};
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
@@ -150,10 +150,34 @@ impl Core {
         let read_at = self.clock().now();
         let read = self.session.read(verb, Cql::ReadMailbox, row![id]);
         let mut rows: Vec<MailboxCells> = read.await?;
-        let buckets = rows.iter().map(|row| (row.0, row.1, row.2, row.3));
+        let buckets = rows.iter().map(directory_cells);
         let directory = BucketDirectory::decode(buckets, read_at);
         let head = rows.pop().map(MailboxHead::decode).unwrap_or_default();
         Ok((head, directory))
+    }
+
+    /// Reads the newest bucket of a mailbox with the static cells of its directory. That takes one
+    /// request, unless several buckets have the newest time.
+    pub(crate) async fn newest_bucket(
+        &self,
+        verb: Verb,
+        id: AccountId,
+    ) -> StoreResult<(MailboxHead, NewestBucket)> {
+        let read_at = self.clock().now();
+        let mut limit = NewestBucket::FIRST_LIMIT;
+        loop {
+            let read = self
+                .session
+                .read(verb, Cql::ReadNewestBuckets, row![id, limit]);
+            let mut rows: Vec<MailboxCells> = read.await?;
+
+            let buckets = rows.iter().map(directory_cells);
+            if let Some(newest) = NewestBucket::decode(buckets, limit, read_at) {
+                let head = rows.pop().map(MailboxHead::decode).unwrap_or_default();
+                return Ok((head, newest));
+            }
+            limit = limit.saturating_mul(2);
+        }
     }
 
     /// Reads the static cells of a directory.
@@ -292,6 +316,11 @@ impl Core {
         let copied = session.change_or_fall_back(Fallback::Refused, verb, deadline, change);
         copied.await.map(drop)
     }
+}
+
+fn directory_cells(cells: &MailboxCells) -> DirectoryCells {
+    let &(bucket, everywhere, life, listed_at, ..) = cells;
+    (bucket, everywhere, life, listed_at)
 }
 
 fn mark_as_copied(id: AccountId) -> CqlChange {

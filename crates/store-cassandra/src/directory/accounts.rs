@@ -34,6 +34,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::directory::account_rows::AccountRow;
 use crate::directory::address_mark::first_account;
+use crate::directory::lookup::LookupPurpose;
 use crate::directory::record_cells::{EditMap, RecordCells};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
@@ -562,7 +563,22 @@ impl Accounts for Cassandra {
         const VERB: Verb = "resolve the address";
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(VERB)?;
-            self.core.look_up_address(VERB, address).await
+            self.core
+                .look_up_address(VERB, address, LookupPurpose::Listing)
+                .await
+        })
+    }
+
+    fn look_up_address_for_delivery(
+        &self,
+        address: Address,
+    ) -> StoreFuture<'_, Option<AddressLookup>> {
+        const VERB: Verb = "resolve the address";
+        Box::pin(async move {
+            let _guard = self.core.session.enter_limited(VERB)?;
+            self.core
+                .look_up_address(VERB, address, LookupPurpose::Delivery)
+                .await
         })
     }
 
@@ -630,7 +646,15 @@ impl Accounts for Cassandra {
         const VERB: Verb = "read the account";
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(VERB)?;
-            self.core.look_up(VERB, id).await
+            self.core.look_up(VERB, id, LookupPurpose::Listing).await
+        })
+    }
+
+    fn look_up_for_delivery(&self, id: AccountId) -> StoreFuture<'_, Option<AccountLookup>> {
+        const VERB: Verb = "read the account";
+        Box::pin(async move {
+            let _guard = self.core.session.enter_limited(VERB)?;
+            self.core.look_up(VERB, id, LookupPurpose::Delivery).await
         })
     }
 

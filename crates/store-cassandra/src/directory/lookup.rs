@@ -1,6 +1,7 @@
 //! Looks up an account for a delivery or a login: one read, which also serves what follows.
 //!
-//! The store keeps the newest bucket for the delivery. The login gets the directory as its view.
+//! The store keeps the newest bucket for the delivery. Only a login reads the whole directory, and
+//! gets it as its view.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use crate::directory::account_rows::MailboxHead;
 use crate::directory::accounts::Lifecycle;
 use crate::directory::address_mark::{AddressMark, first_account, first_entry};
 use crate::error::Verb;
-use crate::mail::buckets::{BucketDirectory, Slot};
+use crate::mail::buckets::{NewestBucket, Slot};
 
 /// At most this many accounts are upgraded at once; others at their next look-up.
 const MAX_CONCURRENT_COPIES: usize = 16;
@@ -27,11 +28,22 @@ impl Default for CopyPermits {
     }
 }
 
-/// The directory of a mailbox, as a look-up has read it.
+/// What follows a look-up, which decides how much of the directory it reads.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LookupPurpose {
+    /// Needs only the newest bucket.
+    Delivery,
+    /// Needs all buckets.
+    Listing,
+}
+
+/// What a look-up has read of the directory of a mailbox.
 struct MailboxRead {
     slot: Slot,
     head: MailboxHead,
-    directory: BucketDirectory,
+    newest: NewestBucket,
+    /// Empty unless the whole directory was read.
+    view: MailboxView,
 }
 
 impl Core {
@@ -40,6 +52,7 @@ impl Core {
         self: &Arc<Self>,
         verb: Verb,
         address: Address,
+        purpose: LookupPurpose,
     ) -> StoreResult<Option<AddressLookup>> {
         if !self.all_nodes_know(Feature::LargeClusters) {
             return Ok(self
@@ -50,7 +63,7 @@ impl Core {
         }
 
         let id = first_account(&address);
-        let mailbox = self.read_mailbox(verb, id).await?;
+        let mailbox = self.read_mailbox(verb, id, purpose).await?;
         let mark = self.address_mark(&mailbox.head);
         let account = if mailbox.head.lifecycle == Some(Lifecycle::Settled) {
             // A damaged account must not stop the mail of an address that it has left.
@@ -88,19 +101,39 @@ impl Core {
         self: &Arc<Self>,
         verb: Verb,
         id: AccountId,
+        purpose: LookupPurpose,
     ) -> StoreResult<Option<AccountLookup>> {
-        let mailbox = self.read_mailbox(verb, id).await?;
+        let mailbox = self.read_mailbox(verb, id, purpose).await?;
         self.decode_lookup(verb, id, mailbox).await
     }
 
-    async fn read_mailbox(&self, verb: Verb, id: AccountId) -> StoreResult<MailboxRead> {
+    async fn read_mailbox(
+        &self,
+        verb: Verb,
+        id: AccountId,
+        purpose: LookupPurpose,
+    ) -> StoreResult<MailboxRead> {
         let slot = self.current_buckets.slot(id);
-        let (head, directory) = self.mailbox(verb, id).await?;
-        Ok(MailboxRead {
-            slot,
-            head,
-            directory,
-        })
+        match purpose {
+            LookupPurpose::Delivery => {
+                let (head, newest) = self.newest_bucket(verb, id).await?;
+                Ok(MailboxRead {
+                    slot,
+                    head,
+                    newest,
+                    view: MailboxView::default(),
+                })
+            }
+            LookupPurpose::Listing => {
+                let (head, directory) = self.mailbox(verb, id).await?;
+                Ok(MailboxRead {
+                    slot,
+                    head,
+                    newest: directory.newest(),
+                    view: MailboxView::new(directory),
+                })
+            }
+        }
     }
 
     /// The account of a mailbox. Costs more requests only if it is not settled, or not copied.
@@ -113,7 +146,8 @@ impl Core {
         let MailboxRead {
             slot,
             mut head,
-            directory,
+            newest,
+            view,
         } = mailbox;
         // A name without an account has to cost the same as one with an account.
         if head.lifecycle.is_none() && self.all_nodes_know(Feature::AccountCopies) {
@@ -136,12 +170,12 @@ impl Core {
                     .await
             });
         }
-        self.offer_bucket(&slot, &directory);
+        self.offer_bucket(&slot, newest);
         Ok(Some(AccountLookup {
             profile,
             credentials,
             count,
-            view: MailboxView::new(directory),
+            view,
         }))
     }
 

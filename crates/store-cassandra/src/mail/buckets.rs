@@ -6,6 +6,9 @@
 //! does is a matter of chance (`bucket_rotation.rs`). What must never happen is a row in a bucket
 //! that no directory lists: so a bucket is listed everywhere before a row is put into it, and a
 //! writer that takes long lists it again after the row.
+//!
+//! A listing needs the whole [`BucketDirectory`]. A writer needs only the [`NewestBucket`], and
+//! reads only the end of the directory.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -39,6 +42,15 @@ pub(crate) struct BucketDirectory {
     pub(crate) lifecycle: Option<Lifecycle>,
     /// In the order of their ids.
     pub(crate) buckets: Vec<Bucket>,
+    read_at: Moment,
+}
+
+/// The newest bucket of a mailbox at one moment. It is enough for a delivery, but not for a
+/// listing, which would lack the mail of all other buckets.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NewestBucket {
+    /// None if the directory has no bucket.
+    bucket: Option<Bucket>,
     read_at: Moment,
 }
 
@@ -77,25 +89,70 @@ pub(crate) struct CurrentBuckets {
 /// Locked while the directory is read or a bucket is opened, so that this is done once.
 pub(crate) type Slot = Arc<tokio::sync::Mutex<Option<ChosenBucket>>>;
 
+impl Bucket {
+    /// None for the row of a directory that has only static cells.
+    fn decode((bucket, everywhere, _, listed_at): DirectoryCells) -> Option<Self> {
+        let id = id_of(bucket?)?;
+        Some(Self {
+            id,
+            everywhere: everywhere == Some(true),
+            listed_at: listed_at.map_or(Micros::of(id), Micros),
+        })
+    }
+}
+
 impl BucketDirectory {
     /// Decodes the rows of a read that began at this moment.
     pub(crate) fn decode(rows: impl IntoIterator<Item = DirectoryCells>, read_at: Moment) -> Self {
         let mut lifecycle = None;
         let mut buckets = Vec::new();
-        for (bucket, everywhere, number, listed_at) in rows {
+        for cells in rows {
+            let (_, _, number, _) = cells;
             lifecycle = lifecycle.or(number.and_then(Lifecycle::from_number));
-            buckets.extend(bucket.and_then(id_of).map(|id| Bucket {
-                id,
-                everywhere: everywhere == Some(true),
-                listed_at: listed_at.map_or(Micros::of(id), Micros),
-            }));
+            buckets.extend(Bucket::decode(cells));
         }
+
         buckets.sort_unstable();
         Self {
             lifecycle,
             buckets,
             read_at,
         }
+    }
+
+    pub(crate) fn newest(&self) -> NewestBucket {
+        NewestBucket {
+            bucket: self.buckets.last().copied(),
+            read_at: self.read_at,
+        }
+    }
+}
+
+impl NewestBucket {
+    /// The number of rows that a writer reads first: the newest one, and one more to see that it
+    /// is the only one of its time.
+    pub(crate) const FIRST_LIMIT: i32 = 2;
+
+    /// Decodes the last rows of a directory, from a read of at most `limit` rows that began at this
+    /// moment. Returns none if more rows have to be read.
+    ///
+    /// Nodes whose clocks are behind can open buckets with the same time. Cassandra sorts those by
+    /// signed bytes, and [`MessageId`] by unsigned ones. A retirement follows [`MessageId`], so the
+    /// last row alone could name a bucket that is being retired.
+    pub(crate) fn decode(
+        rows: impl IntoIterator<Item = DirectoryCells>,
+        limit: i32,
+        read_at: Moment,
+    ) -> Option<Self> {
+        let buckets: Vec<_> = rows.into_iter().filter_map(Bucket::decode).collect();
+        let bucket = buckets.iter().max().copied();
+
+        let newest_time = bucket.map(|newest| newest.id.minted_at());
+        let of_newest_time = buckets
+            .iter()
+            .filter(|other| Some(other.id.minted_at()) == newest_time);
+        let has_all = i32::try_from(of_newest_time.count()).is_ok_and(|count| count < limit);
+        has_all.then_some(Self { bucket, read_at })
     }
 }
 
@@ -173,18 +230,19 @@ impl Core {
         Ok(BucketDirectory::decode(read.await?, read_at))
     }
 
-    /// Lets the next delivery use the newest bucket of a directory that a look-up has read for an
-    /// existing account. Get the slot before that read, so that [`CurrentBuckets::forget`] wins.
-    pub(crate) fn offer_bucket(&self, slot: &Slot, directory: &BucketDirectory) {
-        let newest = directory.buckets.last();
-        let usable = newest.filter(|bucket| bucket.everywhere && !self.is_old(bucket.id));
+    /// Lets the next delivery use the newest bucket that a look-up has read for an existing
+    /// account. Get the slot before that read, so that [`CurrentBuckets::forget`] wins.
+    pub(crate) fn offer_bucket(&self, slot: &Slot, newest: NewestBucket) {
+        let usable = newest
+            .bucket
+            .filter(|bucket| bucket.everywhere && !self.is_old(bucket.id));
         let (Some(bucket), Ok(mut current)) = (usable, slot.try_lock()) else {
             return;
         };
         if current.is_none_or(|current| current.bucket <= bucket.id) {
             *current = Some(ChosenBucket {
                 bucket: bucket.id,
-                read_at: directory.read_at,
+                read_at: newest.read_at,
                 is_unused: true,
             });
         }
@@ -224,7 +282,7 @@ impl Core {
         Ok(*current)
     }
 
-    /// Reads the directory and takes its newest bucket, or opens one if that is to be left or old.
+    /// Reads the newest bucket and takes it, or opens one if that is to be left or old.
     async fn current(
         &self,
         verb: Verb,
@@ -232,12 +290,14 @@ impl Core {
         account: AccountId,
         is_left: impl Fn(MessageId) -> bool,
     ) -> StoreResult<Option<ChosenBucket>> {
-        let directory = self.directory(verb, account).await?;
-        if !self.exists(verb, account, directory.lifecycle).await? {
+        let (head, newest) = self.newest_bucket(verb, account).await?;
+        if !self.exists(verb, account, head.lifecycle).await? {
             return Ok(None);
         }
-        let newest = directory.buckets.last().copied();
-        let usable = newest.filter(|bucket| !is_left(bucket.id) && !self.is_old(bucket.id));
+
+        let usable = newest
+            .bucket
+            .filter(|bucket| !is_left(bucket.id) && !self.is_old(bucket.id));
         let how = (deadline, Fallback::Allowed);
         let bucket = match usable {
             Some(bucket) => {
@@ -247,13 +307,13 @@ impl Core {
                 bucket.id
             }
             None => {
-                let newest = newest.map(|bucket| bucket.id);
-                self.open_bucket(verb, how, account, newest).await?
+                let below = newest.bucket.map(|bucket| bucket.id);
+                self.open_bucket(verb, how, account, below).await?
             }
         };
         Ok(Some(ChosenBucket {
             bucket,
-            read_at: directory.read_at,
+            read_at: newest.read_at,
             is_unused: false,
         }))
     }

@@ -120,6 +120,17 @@ pub trait Accounts: Send + Sync {
         Box::pin(async move { Ok(self.resolve(address).await?.map(AddressLookup::from)) })
     }
 
+    /// The record of an address, for a caller who delivers to its account next.
+    ///
+    /// *Promise*: the record is that of [`Accounts::resolve`], and an account that it returns is
+    /// that of [`Accounts::look_up_for_delivery`]. *Cancel*: harmless.
+    fn look_up_address_for_delivery(
+        &self,
+        address: Address,
+    ) -> StoreFuture<'_, Option<AddressLookup>> {
+        self.look_up_address(address)
+    }
+
     /// Lists the addresses of a domain that match the filter, in the order of their local parts,
     /// after `after`, at most `limit`; fewer only at the end. To find aliases, all addresses of the
     /// domain are searched.
@@ -189,8 +200,7 @@ pub trait Accounts: Send + Sync {
     /// once.
     fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>>;
 
-    /// Reads an account for a delivery or a login, and with it what the same read shows of its
-    /// mailbox.
+    /// Reads an account for a login, and with it what the same read shows of its mailbox.
     ///
     /// *Promise*: profile and credentials are those of [`Accounts::account`]; a count that it
     /// returns is that of [`Usages::usage`](crate::Usages::usage). *Cancel*: harmless.
@@ -204,6 +214,14 @@ pub trait Accounts: Send + Sync {
                 view: MailboxView::default(),
             }))
         })
+    }
+
+    /// Reads an account for a delivery, at a cost that does not grow with its mailbox.
+    ///
+    /// *Promise*: that of [`Accounts::look_up`], but the view may be empty, so a listing from it
+    /// reads the mailbox itself. *Cancel*: harmless.
+    fn look_up_for_delivery(&self, id: AccountId) -> StoreFuture<'_, Option<AccountLookup>> {
+        self.look_up(id)
     }
 
     /// Changes settings of an account.

@@ -305,6 +305,7 @@ impl State {
         if scan.tombstones > MAX_TOMBSTONES {
             return Err(Refusal::TooManyTombstones);
         }
+        self.counters.rows_read += scan.row_count();
         Ok((scan.into_page(), waited))
     }
 

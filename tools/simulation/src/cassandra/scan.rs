@@ -82,6 +82,10 @@ impl<'a> Scan<'a> {
         }
     }
 
+    pub(super) fn row_count(&self) -> u64 {
+        self.rows.len() as u64
+    }
+
     /// As with Cassandra, a full page is the last one only if no other row is possible.
     pub(super) fn into_page(self) -> Page {
         let (query, rows) = (self.query, self.rows);

@@ -46,7 +46,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_hours(7 * 24);
 /// once, so in these seconds no client can protect an operator who adds two replicas together.
 const REPLICATION_DELAY: Duration = Duration::from_secs(3);
 
-/// How often rare things have happened.
+/// How often things have happened, most of them rare.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Writes that timed out, and reached a replica all the same.
@@ -55,6 +55,8 @@ pub struct Counters {
     pub link_bytes: u64,
     /// Hints that were sent to their replica.
     pub replayed_hints: u64,
+    /// Rows that reads have returned.
+    pub rows_read: u64,
     /// Rows that a read has repaired.
     pub read_repairs: u64,
     /// Deleted or expired rows that a compaction has dropped from a replica.

@@ -12,6 +12,7 @@
 //! | replicas that are added and dropped | `growth` |
 //! | a copy during a cut | `copy` |
 //! | ten servers of which most crash | `crowd` |
+//! | the bucket for a delivery, in an old mailbox | `newest_bucket` |
 //! | the retirement of empty buckets | `retirement` |
 //! | a bucket that only one data center knows | `one_sided` |
 //! | the copy of an account in its directory, and counts, during an upgrade | `account_copies` |
@@ -42,6 +43,7 @@ mod failed_requests;
 mod growth;
 mod item_sets;
 mod leaving;
+mod newest_bucket;
 mod one_sided;
 mod outages;
 mod queue;

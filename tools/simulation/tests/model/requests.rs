@@ -34,7 +34,11 @@ async fn the_look_up_of_a_recipient_finds_the_bucket_for_its_mail() {
     let (_, server) = single_node().await;
     let alice = server.account("alice").await;
     let deliver = async {
-        server.store.look_up(alice).await.expect("an answer");
+        server
+            .store
+            .look_up_for_delivery(alice)
+            .await
+            .expect("an answer");
         server.deliver(&[alice], 10_000).await;
     };
     assert_eq!(server.cost(deliver).await, 2);

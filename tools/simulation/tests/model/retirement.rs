@@ -118,9 +118,9 @@ async fn a_newer_bucket_that_looks_old_does_not_shorten_the_wait_for_other_write
     assert_eq!(list(&ahead, account).await, []);
     pass_minutes(&cluster, 8).await;
     // The writer still trusts what it has read of the directory.
-    let reads = cluster.model.requests(Cql::ReadDirectory);
+    let reads = cluster.model.requests(Cql::ReadNewestBuckets);
     let late = writer.deliver(&[account], 100).await;
-    assert_eq!(cluster.model.requests(Cql::ReadDirectory), reads);
+    assert_eq!(cluster.model.requests(Cql::ReadNewestBuckets), reads);
     pass_minutes(&cluster, 60).await;
     assert_eq!(buckets(&cluster), 2);
     assert_eq!(list(&ahead, account).await, [late]);
