@@ -6,7 +6,6 @@ use cassmail_store::sets::ItemSet;
 use cassmail_store::{ReadScope, StoreResult};
 
 use crate::Embedded;
-use crate::format::Format;
 use crate::item_sets::item_key;
 use crate::shared::unreadable;
 
@@ -19,7 +18,7 @@ impl MailEncryption for Embedded {
 impl Embedded {
     /// Fails if the message would need a key that this process does not have.
     pub(crate) async fn encryptor(&self, id: MessageId) -> StoreResult<BodyEncryptor> {
-        if self.shared.format_file.format() < Format::Encryption {
+        if !self.shared.format_file.format().may_have_keys() {
             return Ok(BodyEncryptor::in_clear(id));
         }
 

@@ -60,6 +60,14 @@ impl Format {
         }
     }
 
+    /// Whether encryption may have been turned on in a store of this format.
+    pub(crate) fn may_have_keys(self) -> bool {
+        match self {
+            Self::Mailboxes | Self::Queue | Self::Zstd | Self::Trash => false,
+            Self::Encryption => true,
+        }
+    }
+
     /// The format with this number; none if only a later version knows it.
     pub(crate) fn numbered(number: u32) -> Option<Self> {
         let all = [

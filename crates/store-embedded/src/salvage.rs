@@ -90,7 +90,7 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         .map_err(OpenError::file("list", folder.bodies()))?;
     segments.sort_unstable();
     let format_file = folder.read_format();
-    let has_used_keys = matches!(format_file, Ok(Some((_, Format::Encryption))));
+    let has_used_keys = matches!(format_file, Ok(Some((_, format))) if format.may_have_keys());
     let (store, format) = match format_file {
         Ok(Some(found)) => found,
         Ok(None) | Err(OpenError::BadFormat(_)) => {
