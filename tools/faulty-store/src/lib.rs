@@ -5,32 +5,28 @@
 //!
 //! Read first: [`FaultyStore`], then [`Script`].
 
+mod accounts;
+mod audit;
+mod item_sets;
+mod maildrops;
 mod queue;
+mod seen;
+mod small_records;
+mod traces;
+mod trash;
+mod usages;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use cassmail_mail::{
-    AccountId, Address, Delivery, Domain, LocalPart, MaildropEntry, MessageId, Removed, Stored,
-    UnixTime,
-};
-use cassmail_store::directory::{
-    AddressEntry, AddressFilter, Adoption, Author, Change, Credentials, Profile, RowChange,
-};
+use cassmail_mail::{Address, UnixTime};
 use cassmail_store::encryption::MailEncryption;
 use cassmail_store::queue::Queue;
-use cassmail_store::sets::ItemSet;
-use cassmail_store::traces::{TraceEvent, TraceQuery, Traces};
-use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
 use cassmail_store::{
-    Accounts, Audit, AuditRecord, AuditSpan, BodyReader, ErrorKind, Feature, Health, ItemSets,
-    Items, ListedKind, MailboxCount, Maildrops, MessageWriter, NewAccount, NewAlias, ReadScope,
-    Reason, RecordKind, RecordRows, Seen, SeenKey, Store, StoreError, StoreFuture, Timeout, Usage,
-    Usages,
+    ErrorKind, Feature, Health, ListedKind, Reason, RecordKind, Store, StoreError, StoreFuture,
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Semaphore, watch};
@@ -447,298 +443,6 @@ impl FaultyStore {
     }
 }
 
-impl RecordRows for FaultyStore {
-    fn get_row(&self, kind: RecordKind, name: String) -> StoreFuture<'_, Option<Vec<u8>>> {
-        self.run(Verb::GetRecord(kind), self.inner.get_row(kind, name))
-    }
-
-    fn list_rows(&self, kind: ListedKind) -> StoreFuture<'_, Vec<Vec<u8>>> {
-        self.run(Verb::ListRecords(kind), self.inner.list_rows(kind))
-    }
-
-    fn change_row(&self, kind: RecordKind, name: String, change: RowChange) -> StoreFuture<'_, ()> {
-        self.run(
-            Verb::PutRecord(kind),
-            self.inner.change_row(kind, name, change),
-        )
-    }
-
-    fn put_row(&self, kind: RecordKind, name: String, row: Vec<u8>) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutRecord(kind), self.inner.put_row(kind, name, row))
-    }
-}
-
-impl ItemSets for FaultyStore {
-    fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items> {
-        let verb = match scope {
-            ReadScope::Local => Verb::Items,
-            ReadScope::Everywhere => Verb::ItemsEverywhere,
-        };
-        self.run(verb, self.inner.items(set, scope))
-    }
-
-    fn find_items(&self, set: ItemSet, keys: BTreeSet<String>) -> StoreFuture<'_, Items> {
-        self.run(Verb::Items, self.inner.find_items(set, keys))
-    }
-
-    fn put_items_by(&self, author: Author, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
-        self.run(
-            Verb::PutItems,
-            self.inner.put_items_by(author, set, changes),
-        )
-    }
-
-    fn put_items(&self, set: ItemSet, changes: Items) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutItems, self.inner.put_items(set, changes))
-    }
-}
-
-impl Seen for FaultyStore {
-    fn seen_at(&self, key: SeenKey) -> StoreFuture<'_, Option<UnixTime>> {
-        self.run(Verb::SeenAt, self.inner.seen_at(key))
-    }
-
-    fn put_seen(&self, key: SeenKey, now: UnixTime, keep: Duration) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutSeen, self.inner.put_seen(key, now, keep))
-    }
-}
-
-impl Audit for FaultyStore {
-    fn put_audit(&self, record: AuditRecord, retention: Duration) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutAudit, self.inner.put_audit(record, retention))
-    }
-
-    fn audit(&self, span: AuditSpan) -> StoreFuture<'_, Vec<AuditRecord>> {
-        self.run(Verb::Audit, self.inner.audit(span))
-    }
-}
-
-impl Usages for FaultyStore {
-    fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
-        let usage = self.inner.exact_usage(account)?;
-        Some(self.run(Verb::ExactUsage, usage))
-    }
-
-    fn usage(&self, account: AccountId) -> StoreFuture<'_, Option<MailboxCount>> {
-        self.run(Verb::Usage, self.inner.usage(account))
-    }
-
-    fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()> {
-        let put = self.inner.put_counted(account, counted);
-        self.run(Verb::PutCounted, put)
-    }
-}
-
-impl Traces for FaultyStore {
-    fn record(&self, events: Arc<[TraceEvent]>, keep: Duration) -> StoreFuture<'_, ()> {
-        self.run(Verb::Record, self.inner.record(events, keep))
-    }
-
-    fn find_traces(&self, query: TraceQuery) -> StoreFuture<'_, Vec<TraceEvent>> {
-        self.run(Verb::FindTraces, self.inner.find_traces(query))
-    }
-
-    fn expire_traces(&self, before: UnixTime) -> StoreFuture<'_, ()> {
-        self.run(Verb::ExpireTraces, self.inner.expire_traces(before))
-    }
-}
-
-impl Accounts for FaultyStore {
-    fn resolve(&self, address: Address) -> StoreFuture<'_, Option<AddressEntry>> {
-        self.run(Verb::Resolve, self.inner.resolve(address))
-    }
-
-    fn addresses(
-        &self,
-        domain: Domain,
-        filter: AddressFilter,
-        after: Option<LocalPart>,
-        limit: usize,
-    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
-        let page = self.inner.addresses(domain, filter, after, limit);
-        self.run(Verb::Addresses, page)
-    }
-
-    fn create_account(&self, new: NewAccount) -> StoreFuture<'_, AccountId> {
-        self.run(Verb::CreateAccount, self.inner.create_account(new))
-    }
-
-    fn remove_account(&self, address: Address) -> StoreFuture<'_, ()> {
-        self.run(Verb::RemoveAccount, self.inner.remove_account(address))
-    }
-
-    fn account(&self, id: AccountId) -> StoreFuture<'_, Option<(Profile, Credentials)>> {
-        self.run(Verb::Account, self.inner.account(id))
-    }
-
-    fn change_profile(&self, id: AccountId, change: Change<Profile>) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutProfile, self.inner.change_profile(id, change))
-    }
-
-    fn change_credentials(
-        &self,
-        id: AccountId,
-        change: Change<Credentials>,
-    ) -> StoreFuture<'_, ()> {
-        self.run(
-            Verb::PutCredentials,
-            self.inner.change_credentials(id, change),
-        )
-    }
-
-    fn rename_account(&self, from: Address, to: Address) -> StoreFuture<'_, ()> {
-        self.run(Verb::RenameAccount, self.inner.rename_account(from, to))
-    }
-
-    fn put_alias(&self, address: Address, alias: NewAlias) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutAlias, self.inner.put_alias(address, alias))
-    }
-
-    fn change_alias(&self, address: Address, change: Change<AddressEntry>) -> StoreFuture<'_, ()> {
-        self.run(Verb::PutAlias, self.inner.change_alias(address, change))
-    }
-
-    fn remove_alias(&self, address: Address) -> StoreFuture<'_, ()> {
-        self.run(Verb::RemoveAlias, self.inner.remove_alias(address))
-    }
-
-    fn records(
-        &self,
-        after: Option<Address>,
-        limit: usize,
-    ) -> StoreFuture<'_, Vec<(Address, AddressEntry)>> {
-        self.run(Verb::Records, self.inner.records(after, limit))
-    }
-
-    fn adopt(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
-        self.run(Verb::Adopt, self.inner.adopt(address, adoption))
-    }
-
-    fn overwrite(&self, address: Address, adoption: Adoption) -> StoreFuture<'_, ()> {
-        self.run(Verb::Adopt, self.inner.overwrite(address, adoption))
-    }
-}
-
-impl Maildrops for FaultyStore {
-    fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>> {
-        let begin = self.run(Verb::Begin, self.inner.begin(id));
-        Box::pin(async {
-            let writer = FaultyWriter {
-                inner: begin.await?,
-                script: self.script.clone(),
-            };
-            Ok(Box::new(writer) as Box<dyn MessageWriter>)
-        })
-    }
-
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.run(Verb::List, self.inner.list(account))
-    }
-
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        let open = self.run(Verb::Open, self.inner.open(account, id));
-        FaultyReader::wrap(open, &self.script)
-    }
-
-    fn remove(
-        &self,
-        account: AccountId,
-        ids: Vec<MessageId>,
-        timeout: Timeout,
-    ) -> StoreFuture<'_, Removed> {
-        let remove = self.inner.remove(account, ids, timeout);
-        self.run(Verb::Remove, remove)
-    }
-}
-
-impl Trash for FaultyStore {
-    fn trash(
-        &self,
-        account: AccountId,
-        ids: Vec<MessageId>,
-        times: TrashTimes,
-        timeout: Timeout,
-    ) -> StoreFuture<'_, Removed> {
-        self.run(Verb::Trash, self.inner.trash(account, ids, times, timeout))
-    }
-
-    fn list_trash(
-        &self,
-        account: AccountId,
-        before: Option<TrashKey>,
-        limit: usize,
-    ) -> StoreFuture<'_, Vec<TrashEntry>> {
-        self.run(
-            Verb::ListTrash,
-            self.inner.list_trash(account, before, limit),
-        )
-    }
-
-    fn open_trashed(
-        &self,
-        account: AccountId,
-        key: TrashKey,
-    ) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        let open = self.run(Verb::OpenTrashed, self.inner.open_trashed(account, key));
-        FaultyReader::wrap(open, &self.script)
-    }
-
-    fn purge<'a>(&'a self, account: AccountId, which: Purge<'a>) -> StoreFuture<'a, Usage> {
-        self.run(Verb::Purge, self.inner.purge(account, which))
-    }
-}
-
-struct FaultyWriter {
-    inner: Box<dyn MessageWriter>,
-    script: Script,
-}
-
-impl MessageWriter for FaultyWriter {
-    fn write(&mut self, piece: Bytes) -> StoreFuture<'_, ()> {
-        Box::pin(self.script.run(Verb::Write, self.inner.write(piece)))
-    }
-
-    fn buffered(&self) -> usize {
-        self.inner.buffered()
-    }
-
-    fn commit(
-        self: Box<Self>,
-        delivery: Delivery,
-        timeout: Timeout,
-    ) -> StoreFuture<'static, Stored> {
-        let Self { inner, script } = *self;
-        let commit = inner.commit(delivery, timeout);
-        Box::pin(async move { script.run(Verb::Commit, commit).await })
-    }
-}
-
-struct FaultyReader {
-    inner: Box<dyn BodyReader>,
-    script: Script,
-}
-
-impl FaultyReader {
-    fn wrap<'a>(
-        open: StoreFuture<'a, Box<dyn BodyReader>>,
-        script: &'a Script,
-    ) -> StoreFuture<'a, Box<dyn BodyReader>> {
-        Box::pin(async {
-            let reader = Self {
-                inner: open.await?,
-                script: script.clone(),
-            };
-            Ok(Box::new(reader) as Box<dyn BodyReader>)
-        })
-    }
-}
-
-impl BodyReader for FaultyReader {
-    fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
-        Box::pin(self.script.run(Verb::Next, self.inner.next()))
-    }
-}
-
 impl Store for FaultyStore {
     fn health(&self) -> Health {
         if let Some(why) = self.script.poison.0.borrow().clone() {
@@ -821,8 +525,10 @@ impl Store for FaultyStore {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+    use cassmail_mail::{Delivery, MessageId};
     use cassmail_store::directory::DomainEntry;
-    use cassmail_store::{MemoryStore, Records as _};
+    use cassmail_store::{Maildrops as _, MemoryStore, Records as _, Timeout};
 
     use super::*;
 

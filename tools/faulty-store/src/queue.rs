@@ -9,7 +9,8 @@ use cassmail_store::queue::{
 };
 use cassmail_store::{BodyReader, ErrorKind, Reason, StoreError, StoreFuture};
 
-use super::{FaultyReader, FaultyStore, Verb};
+use super::maildrops::FaultyReader;
+use super::{FaultyStore, Verb};
 
 impl FaultyStore {
     /// Runs an operation on the queue of the wrapped store.
