@@ -95,6 +95,29 @@ struct Commit {
     queue_row: i32,
 }
 
+/// How a message is stored. The table at the top of this file has the steps.
+#[derive(Debug, Clone, Copy)]
+enum Plan {
+    /// Small, for few mailboxes: each gets a copy of this many bytes.
+    InlineCopies(usize),
+    /// For mailboxes, with one body in chunks.
+    Chunks,
+    /// Only for other servers.
+    QueueOnly,
+    /// For mailboxes and other servers, or for several mailboxes under an ID that may come again.
+    SpoolRecord,
+}
+
+impl Plan {
+    /// The bytes of body that are stored next to each row.
+    fn inline_size(self) -> usize {
+        match self {
+            Self::InlineCopies(size) => size,
+            Self::Chunks | Self::QueueOnly | Self::SpoolRecord => 0,
+        }
+    }
+}
+
 impl Commit {
     fn deadline(&self) -> Deadline {
         let waited = self
@@ -116,6 +139,7 @@ impl Commit {
             IdUse::First if delivery.remote.is_none() => None,
             IdUse::First | IdUse::Perhaps => Some(core.message_locks.wait_for(self.id).await),
         };
+
         let mut owners = distinct(std::mem::take(&mut delivery.owners));
         delivery.remote = delivery.remote.filter(|remote| !remote.parts.is_empty());
         let is_queued = delivery.remote.is_some();
@@ -123,27 +147,45 @@ impl Commit {
         if used == IdUse::Perhaps && is_queued && (is_listed || self.is_in_queue().await?) {
             return Ok(());
         }
-        let needs_record = is_queued || (used == IdUse::Perhaps && owners.len() > 1);
-        let copy_size = self.body.inline().map(<[u8]>::len);
-        let copy_size =
-            copy_size.filter(|size| !needs_record && size * owners.len() <= MAX_COPIES_SIZE);
-        let owners = self.choose(owners, copy_size.unwrap_or(0)).await?;
-        let body = self.body.chunks(needs_record || owners.len() > 1);
+
+        // The plan comes first, since the size of a row decides when its bucket is left.
+        let plan = self.plan_for_mailboxes(owners.len(), is_queued, used);
+        let owners = self.choose(owners, plan.inline_size()).await?;
+        let plan = match owners[..] {
+            [] if is_queued => Plan::QueueOnly,
+            [] if is_listed => return Ok(()),
+            [] => return Err(StoreError::new(ErrorKind::Missing, COMMIT)),
+            _ => plan,
+        };
+
+        let is_shared = matches!(plan, Plan::SpoolRecord) || owners.len() > 1;
+        let body = self.body.chunks(is_shared);
         let share = |(owner, chosen): &_| self.share(owner, *chosen, body, delivery.surrogate_size);
         let shares: Vec<_> = owners.iter().map(share).collect();
-        match (shares.is_empty(), copy_size) {
-            (true, _) if is_queued => self.enqueue(delivery).await?,
-            (true, _) if is_listed => {}
-            (true, _) => return Err(StoreError::new(ErrorKind::Missing, COMMIT)),
-            (false, _) if needs_record => self.list_by_record(shares, delivery).await?,
-            (false, Some(size)) => self.list_copies(&shares, size).await?,
-            (false, None) => self.list_chunks(&shares).await?,
+
+        match plan {
+            Plan::InlineCopies(size) => self.list_copies(&shares, size).await?,
+            Plan::Chunks => self.list_chunks(&shares).await?,
+            Plan::QueueOnly => self.enqueue(delivery).await?,
+            Plan::SpoolRecord => self.list_by_record(shares, delivery).await?,
         }
+
         for (owner, chosen) in owners {
             let listed = core.list_again_if_late(COMMIT, self.deadline(), owner.account, chosen);
             listed.await.map_err(accepted)?;
         }
         Ok(())
+    }
+
+    /// The plan for a message with this many owners, provided that at least one of them exists.
+    fn plan_for_mailboxes(&self, owners: usize, is_queued: bool, used: IdUse) -> Plan {
+        if is_queued || (used == IdUse::Perhaps && owners > 1) {
+            return Plan::SpoolRecord;
+        }
+        match self.body.inline().map(<[u8]>::len) {
+            Some(size) if size * owners <= MAX_COPIES_SIZE => Plan::InlineCopies(size),
+            Some(_) | None => Plan::Chunks,
+        }
     }
 
     /// Gives each owner an inline copy of `size` bytes.
