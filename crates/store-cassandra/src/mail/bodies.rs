@@ -86,6 +86,7 @@ impl Core {
                 .map(|listed| listed.location),
         };
         let location = location.ok_or_else(|| missing(OPEN))?;
+
         match location.body {
             Body::Inline => self.open_inline(account, location).await,
             Body::Chunks { blob, count, .. } => {
@@ -193,6 +194,7 @@ impl Core {
         let Some(head) = head else {
             return Err(self.gone_or_lost(OPEN, account, location).await);
         };
+
         let read_for = ReadFor::Mailbox(account, location);
         let reader = FrameReader::of_chunks(self, read_for, head, (pin, count));
         Ok(as_delivered(reader, listed.recipient.as_ref()))
@@ -211,6 +213,7 @@ impl Core {
             let reader = FrameReader::of_chunks(self, read_for, head, (pin, count));
             return Ok(as_delivered(reader, row.recipient.as_ref()));
         }
+
         for level in LEVELS {
             if let Some(inline) = self.inline(level, OPEN, account, row.location).await? {
                 let reader =
@@ -365,6 +368,7 @@ impl Core {
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         let own = vec![(Cql::DropRef, row![at.plus(1), blob, account])];
         self.session.change(verb, deadline, own).await?;
+
         let refs = self
             .session
             .read::<OwnerCells>(verb, Cql::ReadRefs, row![blob]);
@@ -375,6 +379,7 @@ impl Core {
         if !is_known || !is_empty {
             return Ok(());
         }
+
         self.session.replicas.check_complete(verb)?;
         self.drop_chunks_and_refs(verb, id, blob, count).await
     }
@@ -473,10 +478,13 @@ impl FrameReader {
             && further.next < further.count
             && further.fetching.is_none()
         {
-            let (core, read_for) = (Arc::clone(&self.core), self.read_for);
-            let (blob, n) = (further.pin.blob, further.next);
+            let core = Arc::clone(&self.core);
+            let read_for = self.read_for;
+            let blob = further.pin.blob;
+            let number = further.next;
             further.next += 1;
-            let fetch = async move { core.chunk_of(read_for, blob, n).await };
+
+            let fetch = async move { core.chunk_of(read_for, blob, number).await };
             further.fetching = Some(tokio::spawn(fetch));
         }
     }

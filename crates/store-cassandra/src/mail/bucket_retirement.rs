@@ -160,7 +160,7 @@ fn retirable(buckets: &[Bucket]) -> impl Iterator<Item = (MessageId, MessageId)>
 }
 
 fn is_retirable(buckets: &[Bucket], bucket: MessageId) -> bool {
-    retirable(buckets).any(|(one, _)| one == bucket)
+    retirable(buckets).any(|(superseded, _)| superseded == bucket)
 }
 
 /// Whether a bucket was opened within [`STANDBY_DELAY`]. A time far in the future comes from a
@@ -277,7 +277,8 @@ impl Core {
         self.session.replicas.check_complete(RETIRE)?;
         let at = Micros::of(bucket).plus(1);
         let change = vec![(Cql::DropBucket, row![at, account, bucket])];
-        let (session, deadline) = (&self.session, self.session.deadline(CHANGE_TIMEOUT));
+        let session = &self.session;
+        let deadline = session.deadline(CHANGE_TIMEOUT);
         let deleted = session.change_or_fall_back(Fallback::Refused, RETIRE, deadline, change);
         deleted.await.map(drop)
     }
@@ -302,24 +303,27 @@ mod tests {
     }
 
     fn candidate(n: u64) -> Candidate {
-        let (account, bucket) = (AccountId::from_key([1; 16]), bucket(n));
-        Candidate { account, bucket }
+        Candidate {
+            account: AccountId::from_key([1; 16]),
+            bucket: bucket(n),
+        }
     }
 
     #[test]
     fn a_candidate_waits_forty_minutes_and_then_one_however_often_it_is_added() {
-        let (retirement, one) = (BucketRetirement::default(), candidate(1));
+        let retirement = BucketRetirement::default();
+        let candidate = candidate(1);
         let due = |minutes| {
-            retirement.add(one, FindNewer, at(minutes));
+            retirement.add(candidate, FindNewer, at(minutes));
             retirement.take_due(at(minutes)).map(|(_, step)| step)
         };
         assert_eq!(due(0), Some(FindNewer));
         assert_eq!(due(1), None, "its step is running");
-        retirement.advance(one, Some(FindRows), at(2));
+        retirement.advance(candidate, Some(FindRows), at(2));
         assert_eq!([due(41), due(42)], [None, Some(FindRows)]);
-        retirement.advance(one, Some(Retire), at(43));
+        retirement.advance(candidate, Some(Retire), at(43));
         assert_eq!([due(43), due(44)], [None, Some(Retire)]);
-        retirement.advance(one, None, at(44));
+        retirement.advance(candidate, None, at(44));
         assert_eq!(due(45), Some(FindNewer), "it was forgotten");
     }
 

@@ -233,12 +233,14 @@ impl Core {
     /// Lets the next delivery use the newest bucket that a look-up has read for an existing
     /// account. Get the slot before that read, so that [`CurrentBuckets::forget`] wins.
     pub(crate) fn offer_bucket(&self, slot: &Slot, newest: NewestBucket) {
-        let usable = newest
-            .bucket
-            .filter(|bucket| bucket.everywhere && !self.is_old(bucket.id));
-        let (Some(bucket), Ok(mut current)) = (usable, slot.try_lock()) else {
+        let is_usable = |bucket: &Bucket| bucket.everywhere && !self.is_old(bucket.id);
+        let Some(bucket) = newest.bucket.filter(is_usable) else {
             return;
         };
+        let Ok(mut current) = slot.try_lock() else {
+            return;
+        };
+
         if current.is_none_or(|current| current.bucket <= bucket.id) {
             *current = Some(ChosenBucket {
                 bucket: bucket.id,
@@ -260,12 +262,13 @@ impl Core {
         let now = self.clock().now();
         let slot = self.current_buckets.slot(account);
         let mut current = slot.lock().await;
+
         let step = self
             .current_buckets
             .rotation
             .before_row(octets, self.membership.writers());
-        let trusted = current.as_mut();
-        if let Some(chosen) = trusted.filter(|it| now.since(it.read_at) < self.current_buckets.ttl)
+        if let Some(chosen) = current.as_mut()
+            && now.since(chosen.read_at) < self.current_buckets.ttl
         {
             // With many nodes a refresh is frequent; the look-up of this message has made one.
             let is_unused = std::mem::take(&mut chosen.is_unused);
@@ -273,6 +276,7 @@ impl Core {
                 return Ok(Some(*chosen));
             }
         }
+
         // If a step below fails, the next message reads the directory again.
         let before = current.take().map(|chosen| chosen.bucket);
         let is_left = move |newest: MessageId| {

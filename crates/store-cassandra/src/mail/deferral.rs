@@ -103,6 +103,7 @@ impl Cassandra {
         let session = &self.core.session;
         let read = session.read::<(Option<String>,)>(DEFER, Cql::ReadMeta, row![MAIL]);
         let before = read.await?.pop().and_then(|(fact,)| fact);
+
         let at = self.core.later_than(before.as_deref().and_then(written_at));
         let state = if is_deferred { DEFERRED } else { ACCEPTED };
         let fact = format!("{state} {}", at.0);
@@ -157,7 +158,8 @@ impl Core {
 
     /// One attempt, which is not counted: it is not a request for mail.
     async fn is_deferred(&self) -> Result<bool, Box<dyn Error + Send + Sync>> {
-        let (connection, key) = (self.session.connection(), row![MAIL]);
+        let connection = self.session.connection();
+        let key = row![MAIL];
         let level = self
             .session
             .replicas

@@ -195,6 +195,7 @@ impl Commit {
         let Some(failed) = send_small(self.core.clock(), permit, rows).await? else {
             return Ok(());
         };
+
         let sharers: Vec<_> = failed.shares.iter().map(|share| share.account).collect();
         let shared = self.put_body(&owners_of(shares), &sharers).await;
         shared.map_err(|error| failed.qualify(error))?;
@@ -205,6 +206,7 @@ impl Commit {
         let sharers = shares.iter().filter(|_| shares.len() > 1);
         let sharers: Vec<_> = sharers.map(|share| share.account).collect();
         self.put_body(&owners_of(shares), &sharers).await?;
+
         match self.put_rows(shares, |_, share| chunk_row(share)).await? {
             None => Ok(()),
             Some(failed) => self.spool(failed).await,
@@ -217,6 +219,7 @@ impl Commit {
         owners.extend(is_queued.then(|| (queue_owner(), self.id)));
         let sharers: Vec<_> = owners.iter().map(|(account, _)| *account).collect();
         self.put_body(&owners, &sharers).await?;
+
         let queued = is_queued.then(|| self.accepted(delivery, self.body.chunks(true)));
         let record = self.record(shares, queued);
         self.core
@@ -226,16 +229,20 @@ impl Commit {
 
     /// Accepts a message that only other servers get.
     async fn enqueue(&mut self, delivery: Delivery) -> StoreResult<()> {
-        let (mut body, mut permit) = (Body::Inline, None);
         let frames = self.body.inline().map(<[u8]>::to_vec);
-        if let Some(frames) = &frames {
+        let mut permit = None;
+        let body = if let Some(frames) = &frames {
             permit = self.body.transfer.admit_small(frames.len()).await?;
+            Body::Inline
         } else {
             self.put_body(&[(queue_owner(), self.id)], &[]).await?;
-            body = self.body.chunks(false);
-        }
-        let (first, message) = ((self.id, self.queue_row), self.accepted(delivery, body));
-        let (core, deadline) = (&self.core, self.deadline());
+            self.body.chunks(false)
+        };
+
+        let first = (self.id, self.queue_row);
+        let message = self.accepted(delivery, body);
+        let core = &self.core;
+        let deadline = self.deadline();
         let writes = async {
             let term = core.begin_acceptance(deadline).await?;
             core.enqueue(first, message, frames.unwrap_or_default(), term, deadline)
@@ -267,6 +274,7 @@ impl Commit {
                 .await?;
             return Ok(None);
         }
+
         // The other half of the time is for the spool record.
         let left = self.deadline().0.since(session.clock.now());
         let deadline = session.deadline(Timeout(left / 2));
@@ -281,6 +289,7 @@ impl Commit {
                 (share, put.map_err(|error| error.kind()))
             });
         }
+
         let mut puts = stream::iter(puts).buffer_unordered(MAX_CONCURRENT_ROWS);
         let mut failed = FailedRows::default();
         while let Some((share, put)) = puts.next().await {
@@ -344,6 +353,7 @@ impl Commit {
             looks.push(self.core.stored_body(owner.account, self.id));
         }
         let found = try_run_all(MAX_CONCURRENT_OWNERS, looks).await?;
+
         if found
             .iter()
             .flatten()
@@ -351,11 +361,13 @@ impl Commit {
         {
             return Err(StoreError::new(ErrorKind::Conflict, COMMIT));
         }
+
         // Only the first use of an ID can stop half way, and its chunks have that ID.
         let is_later =
             |(body, _): &_| matches!(*body, Body::Chunks { blob, .. } if blob != self.id);
-        let (is_complete, mut each) = (found.iter().flatten().any(is_later), found.iter());
-        owners.retain(|_| !is_complete && each.next().is_some_and(Option::is_none));
+        let is_complete = found.iter().flatten().any(is_later);
+        let mut bodies = found.iter();
+        owners.retain(|_| !is_complete && bodies.next().is_some_and(Option::is_none));
         Ok(owners.len() < found.len())
     }
 
@@ -372,11 +384,13 @@ impl Commit {
                     .choose(COMMIT, self.deadline(), owner.account, inline),
             );
         }
+
         // Nothing is listed yet: with an uncertain bucket the message has failed, and is not
         // uncertain.
         let chosen = try_run_all(MAX_CONCURRENT_OWNERS, choices)
             .await
             .map_err(unlisted)?;
+
         let both = owners.into_iter().zip(chosen);
         let existing = both.filter_map(|(owner, chosen)| Some((owner, chosen?)));
         Ok(existing.collect())
@@ -389,7 +403,8 @@ impl Commit {
         body: Body,
         surrogate_size: Option<u64>,
     ) -> Share {
-        let (size, recipient) = (self.body.size, owner.recipient.as_ref());
+        let size = self.body.size;
+        let recipient = owner.recipient.as_ref();
         let listed = ListedMessage {
             location: MessageLocation {
                 id: self.id,
@@ -409,7 +424,8 @@ impl Commit {
 
     /// Row and body of one owner, as one mutation.
     fn inline_copy(&self, share: &Share) -> CqlChange {
-        let (mut share, hash) = (share.clone(), self.body.hash());
+        let hash = self.body.hash();
+        let mut share = share.clone();
         share.listed.location.body = Body::Inline;
         let body = inline_body(&share, self.body.inline().unwrap_or_default(), &hash);
         share.listed.recipient = None;
@@ -495,6 +511,7 @@ fn row_of(share: &Share, at: Micros) -> (Cql, crate::rows::BoundRow) {
             shared,
         } => (Some(blob), count, shared),
     };
+
     let row = row![
         share.account,
         listed.location.bucket,
@@ -568,6 +585,7 @@ impl MessageWriter for IncomingMessage {
             body,
             has_hole,
         } = *self;
+
         core.carry_out(COMMIT, move |core| async move {
             if has_hole {
                 return Err(unexpected_answer(
@@ -579,6 +597,7 @@ impl MessageWriter for IncomingMessage {
                 core.check_queue(COMMIT)?;
             }
             core.refuse_if_full(COMMIT)?;
+
             let commit = Commit {
                 ends_at: core.session.deadline(timeout).0,
                 waited_before: body.transfer.waited(),

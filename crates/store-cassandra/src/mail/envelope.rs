@@ -49,9 +49,11 @@ pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
     } else {
         FORMAT
     };
+
     let mut record = vec![form];
     record.extend_from_slice(&message.blob.to_key());
     record.extend_from_slice(&message.count.to_be_bytes());
+
     if let Some(queued) = &message.queued {
         let mut encoded = Vec::new();
         put_message(&mut encoded, queued);
@@ -59,6 +61,7 @@ pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
         record.extend_from_slice(&length.to_be_bytes());
         record.extend_from_slice(&encoded);
     }
+
     for share in &message.shares {
         record.extend_from_slice(&share.account.to_key());
         record.extend_from_slice(&share.listed.location.bucket.to_key());
@@ -80,12 +83,14 @@ pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
     if !matches!(form, FORMAT | FORMAT_WITH_SURROGATES | FORMAT_WITH_QUEUE) {
         return None;
     }
+
     let blob = MessageId::from_key(array(&mut rest)?);
     let count = i16::from_be_bytes(array(&mut rest)?);
     let queued = match form {
         FORMAT_WITH_QUEUE => Some(take_queued(&mut rest)?),
         _ => None,
     };
+
     let body = Body::Chunks {
         blob,
         count,
@@ -111,6 +116,7 @@ pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
         };
         shares.push(Share { account, listed });
     }
+
     Some(SpoolRecord {
         blob,
         count,
@@ -209,6 +215,7 @@ mod tests {
             shares: shares.to_vec(),
             queued: None,
         };
+
         let queued = AcceptedMessage::clone(&queued(&["ann@far.example"]));
         for (form, surrogate_size, queued) in [
             (1, None, None),

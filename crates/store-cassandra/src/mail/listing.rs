@@ -128,6 +128,7 @@ impl Core {
         if rows.iter().all(is_whole) {
             return decode_all(verb, bucket, rows);
         }
+
         // Missing columns may be on other replicas. A row that is complete nowhere is not here yet.
         let proof = self.session.read_at::<ListingCells>(
             ConsistencyProfile::Proof,
@@ -167,9 +168,10 @@ impl Core {
         if !self.exists(verb, account, directory.lifecycle).await? {
             return Ok(None);
         }
-        for some in likely_first(&directory.buckets, id).chunks(MAX_CONCURRENT_READS) {
-            let mut reads = Vec::with_capacity(some.len());
-            for &bucket in some {
+
+        for buckets in likely_first(&directory.buckets, id).chunks(MAX_CONCURRENT_READS) {
+            let mut reads = Vec::with_capacity(buckets.len());
+            for &bucket in buckets {
                 reads.push(self.listed_at(ConsistencyProfile::Read, verb, account, bucket, id));
             }
             let found = try_run_all(MAX_CONCURRENT_READS, reads).await?;
@@ -297,11 +299,11 @@ mod tests {
     fn a_message_is_looked_for_in_the_bucket_of_its_time_first() {
         let mint = |at| IdMinter::new(NodeId::from_random(1)).mint(UnixTime::from_micros(at));
         let bucket = |at| {
-            let (id, everywhere) = (mint(at), true);
+            let id = mint(at);
             let listed_at = Micros::of(id);
             Bucket {
                 id,
-                everywhere,
+                everywhere: true,
                 listed_at,
             }
         };

@@ -110,9 +110,11 @@ impl Core {
         trash: Option<TrashTimes>,
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        let (deadline, count) = (self.session.deadline(timeout), ids.len());
+        let deadline = self.session.deadline(timeout);
+        let count = ids.len();
         ids.sort_unstable();
         ids.dedup();
+
         let locations = self.locations_of(account, &ids).await?;
         let buckets = by_bucket(&locations);
         match trash {
@@ -122,6 +124,7 @@ impl Core {
             }
             None => self.drop_rows(account, &buckets, deadline).await?,
         }
+
         let others = self.locations.drop_all(account, &locations);
         if trash.is_none() {
             self.drop_bodies(account, locations);
@@ -172,6 +175,7 @@ impl Core {
             }
             locations.append(&mut found);
         }
+
         locations.sort_unstable();
         locations.dedup();
         Ok(locations)
@@ -187,7 +191,7 @@ impl Core {
         let portions = buckets
             .values()
             .flat_map(|all| all.chunks(MAX_REMOVALS_PER_BATCH));
-        let changes = portions.map(|some| drops(account, some)).collect();
+        let changes = portions.map(|portion| drops(account, portion)).collect();
         self.send_removals(changes, deadline).await
     }
 
@@ -200,6 +204,7 @@ impl Core {
         for change in changes {
             batches.push(self.session.change(REMOVE, deadline, change));
         }
+
         let mut failed = None;
         let mut has_removed = false;
         // All batches run, whatever fails: each one that succeeds need not be repeated.
@@ -209,6 +214,7 @@ impl Core {
                 Err(error) => failed = Some(error),
             }
         }
+
         match failed {
             None => Ok(()),
             Some(error) if has_removed => {
@@ -281,6 +287,7 @@ impl Core {
                 listed_at: Micros::of(id),
             });
         }
+
         self.current_buckets.forget(account);
         self.consider_left(account, bucket, &directory.buckets);
         Ok(())
@@ -292,12 +299,15 @@ impl Core {
         let deadline = self
             .session
             .deadline(Timeout(std::time::Duration::from_mins(10)));
+
         let directory = self.directory(EMPTY, account).await?;
         let listed = self.list_buckets(EMPTY, account, &directory).await?;
         let locations: Vec<_> = listed.into_iter().map(|listed| listed.location).collect();
+
         self.drop_rows(account, &by_bucket(&locations), deadline)
             .await?;
         self.drop_bodies(account, locations);
+
         for bucket in directory.buckets {
             let at = Micros::of(bucket.id).plus(1);
             let change = vec![(Cql::DropBucket, row![at, account, bucket.id])];

@@ -52,6 +52,7 @@ impl Core {
     ) -> StoreResult<SpoolKey> {
         let at = Micros::of(id);
         let record = self.take_slot(id, deadline).await.map_err(unlisted)?;
+
         let envelope = envelope::encode(message);
         let put = row![
             record.place.node,
@@ -62,6 +63,7 @@ impl Core {
             RECORD_TTL
         ];
         let put = vec![(Cql::PutSpool, put)];
+
         if let Err(error) = self.session.change(COMMIT, deadline, put).await {
             // The record may be there: then a sweep has to find it.
             self.open_records.fail(record);
@@ -82,6 +84,7 @@ impl Core {
             None => None,
         };
         let record = self.put_spool_record(id, &message, deadline).await?;
+
         let SpoolRecord { shares, queued, .. } = message;
         let listed = self.fan_out(deadline, &shares);
         let queued = async {
@@ -94,6 +97,7 @@ impl Core {
             }
         };
         let (listed, queued) = join(listed, queued).await;
+
         match listed.and(queued) {
             Ok(()) => self.mark_done(record),
             Err(error) => {

@@ -172,8 +172,10 @@ mod tests {
         let mut state = State::default();
         assert_eq!(state.low_slot(place(1, 10)), place(1, 10));
         for slot in [9, 7] {
-            let (place, id) = (place(1, slot), MessageId::from_key([1; 16]));
-            let record = SpoolKey { place, id };
+            let record = SpoolKey {
+                place: place(1, slot),
+                id: MessageId::from_key([1; 16]),
+            };
             state.undone.insert(record, RecordState::UnderWay);
         }
         assert_eq!(state.low_slot(place(1, 10)), place(1, 7));

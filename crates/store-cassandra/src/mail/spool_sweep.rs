@@ -147,6 +147,7 @@ impl Core {
             // Nodes that start later, and those of other data centers, could not tell yet.
             self.end_beat(&dead, NodeEnd::Stopped, deadline()).await?;
         }
+
         let found = self.sweep_spool_of(&dead).await?;
         let is_second = self.swept_nodes.note(&dead, self.clock().now());
         if is_second && has_all_rows && found == 0 && !self.has_open_queue(&dead).await? {
@@ -165,11 +166,14 @@ impl Core {
         let Some((Some(low),)) = read.await?.pop() else {
             return Ok(0);
         };
-        let (mut swept, mut outcome) = (0, Ok(()));
+
+        let mut swept = 0;
+        let mut outcome = Ok(());
         for slot in low..=slot_of(dead.beat) {
             let found = self.sweep_slot(NodeSlot { node, slot }).await;
             outcome = outcome.and(found.map(|found| swept += found));
         }
+
         if swept > 0 {
             let text = "deliveries of a dead node completed";
             tracing::info!(event = crate::MAINTAINED, %node, swept, "{text}");
@@ -207,6 +211,7 @@ impl Core {
         let message = envelope::decode(key.id, &record);
         let mut message = message.ok_or_else(|| corrupt(SWEEP, "a spool record is damaged"))?;
         let may_lack_copies = self.may_lack_copies(key.id, &message);
+
         let mut puts = Vec::with_capacity(message.shares.len());
         for share in &message.shares {
             puts.push(self.sweep_share(share));
@@ -215,6 +220,7 @@ impl Core {
         let (listed, queued) =
             join(listed, self.sweep_queued(key, message.queued.take(), owner)).await;
         listed?;
+
         if may_lack_copies {
             self.complete_copies(&message).await?;
         }
@@ -244,7 +250,9 @@ impl Core {
         let Some(queued) = queued else {
             return Ok(true);
         };
-        let (id, accepted_by) = (key.id, key.place.node);
+
+        let id = key.id;
+        let accepted_by = key.place.node;
         let _lock = self.message_locks.wait_for(id).await;
         self.restore_log(SWEEP, id, accepted_by, queued).await?;
         if owner == RecordOwner::DeadNode && !(self.may_take_over() && self.has_ended(accepted_by))
@@ -270,9 +278,8 @@ mod tests {
             has_stopped: false,
             keys: [].into(),
         };
-        let (swept, at) = (SweptNodes::default(), |seconds| {
-            Moment(Duration::from_secs(seconds))
-        });
+        let swept = SweptNodes::default();
+        let at = |seconds| Moment(Duration::from_secs(seconds));
         let is_due = |beat, now| !swept.select_due(vec![dead(beat)], at(now)).is_empty();
         assert!(is_due(7, 100));
         assert!(!swept.note(&dead(7), at(100)));
