@@ -127,6 +127,7 @@ impl Bodies {
         if !self.head.as_ref().is_some_and(has_room) {
             self.change_segment(length)?;
         }
+
         let store = self.store;
         let Some(head) = &mut self.head else {
             return Err(StepError::FULL);
@@ -250,9 +251,14 @@ impl Bodies {
     /// commit the journal of the file system. With zeros, that happens once for many groups. The
     /// blocks read as zeros before, too, so nothing changes for readers, recovery or salvage.
     pub(crate) fn write_zeros_ahead(&mut self, before: Position) -> Result<(), FatalError> {
-        let Some(head) = self.head.as_mut().filter(|it| it.number == before.segment) else {
+        let Some(head) = self
+            .head
+            .as_mut()
+            .filter(|head| head.number == before.segment)
+        else {
             return Ok(());
         };
+
         let end = head.end().offset;
         let step = MAX_ZEROS_SIZE.min(head.size / 4);
         let was_small = (1..=MAX_SMALL_GROUP_SIZE).contains(&end.saturating_sub(before.offset));
@@ -260,6 +266,7 @@ impl Bodies {
         if !was_small || from >= head.size || from - end > step / 4 {
             return Ok(());
         }
+
         head.zeroed = head.size.min(from + step);
         // A failed sync is fatal here, too: it may be that of chunks, and is reported only once.
         write_zeros(&*head.file, from..head.zeroed).map_err(FatalError::of("prepare a segment"))

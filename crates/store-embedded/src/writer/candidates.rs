@@ -62,6 +62,7 @@ impl Candidates {
             self.changed.insert(number);
             self.next = number.next();
         }
+
         for _ in 0..MAX_LOOKUPS_PER_STEP {
             let Some(number) = self.changed.pop_first() else {
                 break;
@@ -161,6 +162,7 @@ mod tests {
             sealed,
             Position::default(),
         );
+
         let mut candidates = Candidates::new(SEGMENT_SIZE);
         let mut step = |batch: Vec<RowChange>| {
             candidates.note(&batch);
@@ -174,10 +176,12 @@ mod tests {
             let to_clean = found(&mut candidates.to_clean());
             (counting.reads().lookups, dead, to_clean)
         };
+
         for _ in 0..SEGMENTS / MAX_LOOKUPS_PER_STEP as u64 {
             assert_eq!(step(Vec::new()), (MAX_LOOKUPS_PER_STEP, vec![], vec![]));
         }
         assert_eq!(step(Vec::new()), (0, vec![], vec![]));
+
         let removed = vec![
             live(7, 0),
             live(8, SEGMENT_SIZE - 1),

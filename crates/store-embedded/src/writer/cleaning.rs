@@ -135,33 +135,28 @@ impl Cleaning {
             let Some(&length) = group.bodies.sealed().get(&segment) else {
                 continue;
             };
-            if self
-                .candidates
-                .is_worth_cleaning(group.live(segment)?, length)
-            {
-                let file = match group.bodies.open(segment) {
-                    Ok(file) => file,
-                    // Nothing was written, so an error such as too many open files does not end the
-                    // store.
-                    Err(error) => {
-                        let event = crate::MAINTAINED;
-                        tracing::error!(
-                            event,
-                            %segment,
-                            %error,
-                            "segment not cleaned, will try again"
-                        );
-                        continue;
-                    }
-                };
-                return Ok(Some(SegmentWalk {
-                    segment,
-                    file,
-                    at: PREAMBLE_SIZE as u64,
-                    length,
-                    has_copied: false,
-                }));
+            let live = group.live(segment)?;
+            if !self.candidates.is_worth_cleaning(live, length) {
+                continue;
             }
+
+            let file = match group.bodies.open(segment) {
+                Ok(file) => file,
+                // Nothing was written, so an error such as too many open files does not end the
+                // store.
+                Err(error) => {
+                    let event = crate::MAINTAINED;
+                    tracing::error!(event, %segment, %error, "segment not cleaned, will try again");
+                    continue;
+                }
+            };
+            return Ok(Some(SegmentWalk {
+                segment,
+                file,
+                at: PREAMBLE_SIZE as u64,
+                length,
+                has_copied: false,
+            }));
         }
         Ok(None)
     }
@@ -170,6 +165,8 @@ impl Cleaning {
         let Some(mut walk) = self.walk.take() else {
             return Ok(());
         };
+        let segment = walk.segment;
+
         let mut copied = 0;
         for _ in 0..MAX_RECORDS_PER_STEP {
             if copied >= self.step || walk.at >= walk.length {
@@ -187,9 +184,8 @@ impl Cleaning {
                 Err(CopyError::Refused(StepError::Fatal(fatal_error))) => return Err(fatal_error),
                 // The disk is full, or a row cannot be read: starts over later.
                 Err(CopyError::Refused(error)) => {
-                    let (event, segment) = (crate::MAINTAINED, walk.segment);
                     tracing::warn!(
-                        event,
+                        event = crate::MAINTAINED,
                         refusal = ?error,
                         %segment,
                         "cleaning of a segment interrupted, will try again"
@@ -197,9 +193,8 @@ impl Cleaning {
                     return Ok(());
                 }
                 Err(CopyError::Unreadable(error)) => {
-                    let (event, segment) = (crate::MAINTAINED, walk.segment);
                     tracing::error!(
-                        event,
+                        event = crate::MAINTAINED,
                         %segment,
                         ?error,
                         "segment not cleaned, it contains unreadable data"
@@ -211,12 +206,13 @@ impl Cleaning {
                 }
             }
         }
+
         if walk.at < walk.length {
             self.walk = Some(walk);
         } else if !walk.has_copied {
             // Either the last live message was removed meanwhile, or the counts are wrong: another
             // walk would find the same.
-            self.given_up.insert(walk.segment);
+            self.given_up.insert(segment);
         }
         Ok(())
     }
@@ -239,6 +235,7 @@ impl Cleaning {
                 dead.push(number);
             }
         }
+
         self.candidates.forget(&dead);
         self.walk.take_if(|walk| dead.contains(&walk.segment));
         Ok(dead)
@@ -273,6 +270,7 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
         return Ok(MoreWork::No);
     };
     let account = account_of(&key).ok_or(StepError::CORRUPT)?;
+
     let mut ids = Vec::new();
     base.scan(Space::Maildrop, &key, None, &mut |key, _| {
         ids.extend(listed_id(key));
@@ -282,6 +280,7 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
         ids.extend(trashed_id(key));
         go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
     })?;
+
     if ids.len() < MAX_REMOVALS_PER_STEP {
         group.batch.remove((Space::Leaving, key));
     }
@@ -327,6 +326,7 @@ fn copy_next(
             return Err(error.into());
         }
     };
+
     let from = Extent {
         segment: at.segment,
         offset: at.offset,
@@ -340,6 +340,7 @@ fn copy_next(
         walk.at = from.end().offset;
         return Ok(None);
     }
+
     let read = read_record(&*walk.file, store, from);
     let (header, payload) = read.inspect_err(|_| walk.at = from.end().offset)?;
     let record = Record::copy_of(header, payload);

@@ -118,8 +118,11 @@ impl<'w> Group<'w> {
         let Some((&first, &last)) = ends.filter(|_| ids.len() >= MIN_REMOVALS_TO_SCAN) else {
             return Ok(());
         };
-        let [first, last] = [first, last].map(|id| maildrop_key(account, id));
-        let (prefix, max_rows) = (account.to_key(), 2 * ids.len());
+
+        let prefix = account.to_key();
+        let first = maildrop_key(account, first);
+        let last = maildrop_key(account, last);
+        let max_rows = 2 * ids.len();
         Ok(self.batch.prefetch(&prefix, &first, &last, max_rows)?)
     }
 
@@ -134,10 +137,12 @@ impl<'w> Group<'w> {
         let Some(row) = self.batch.get(&key)? else {
             return Ok(());
         };
+
         self.batch.remove(key);
         let removed = MaildropRow::decode_size(&row).map(|size| ListingChange::removal(id, size));
         let change = removed.unwrap_or(ListingChange::Unknown);
         self.listings.push(account, change);
+
         let Some(times) = trash else {
             return self.release(id);
         };

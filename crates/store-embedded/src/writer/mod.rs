@@ -172,6 +172,7 @@ impl Writer {
         if input.end == Some(CloseMode::Abrupt) {
             return Flow::Ended;
         }
+
         let is_last = input.end.is_some();
         let before = self.bodies.end();
         let mut done = self.group(input);
@@ -181,6 +182,7 @@ impl Writer {
             // Not on a full disk: without preallocation, zeros take space.
             done = done.and_then(|()| self.bodies.write_zeros_ahead(before));
         }
+
         match done {
             Ok(()) if is_last => Flow::Ended,
             Ok(()) => Flow::Continues,
@@ -205,6 +207,7 @@ impl Writer {
         let mut appended = Vec::new();
         let mut waiting = Vec::new();
         let mut checkpoints = Vec::new();
+
         for request in input.requests {
             match request {
                 Request::Append(record, answer) => match group.append(&record) {
@@ -223,6 +226,7 @@ impl Writer {
                 Request::Checkpoint(answer) => checkpoints.push(answer),
             }
         }
+
         if input.maintenance_is_due {
             self.more = self.cleaning.step(&mut group)?;
         }
@@ -231,6 +235,7 @@ impl Writer {
         for (chunk, answer) in appended {
             let _ = answer.send(chunk);
         }
+
         let Group {
             batch,
             added,
@@ -247,12 +252,14 @@ impl Writer {
         for change in waiting {
             change.answer();
         }
+
         if !checkpoints.is_empty() {
             self.prove_everything()?;
         }
         for answer in checkpoints {
             let _ = answer.send(self.checkpoint());
         }
+
         if input.maintenance_is_due {
             if let Some(ballast) = &self.ballast {
                 ballast.release_if_full(&*self.shared.disk);
@@ -279,6 +286,7 @@ impl Writer {
             self.unproven.push_back(end);
         }
         self.prove(&mut batch);
+
         let segment = self.bodies.unsynced();
         let changes = batch.into_changes();
         self.cleaning.note(&changes);
@@ -286,6 +294,7 @@ impl Writer {
         self.parallel_sync
             .sync_both(segment, &*self.index, changes)?;
         self.bodies.has_synced(end);
+
         self.publish(listings.as_slice());
         self.shared.read_ahead.forget_removed(listings.as_slice());
         Ok(())
