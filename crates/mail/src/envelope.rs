@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{AccountId, Address, RemoteDelivery, Uidl, UnixTime};
+use crate::{Address, FolderKey, RemoteDelivery, Uidl, UnixTime};
 
 /// The address for reports about a message (RFC 5321 4.1.1.2); null for reports themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -23,11 +23,11 @@ impl fmt::Display for ReversePath {
     }
 }
 
-/// One account that owns a message.
+/// One mail folder that owns a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
-    /// The account whose mailbox lists the message.
-    pub account: AccountId,
+    /// The folder that lists the message.
+    pub folder: FolderKey,
     /// The recipient as the sender named it. The message is sent with a `Delivered-To` line for it,
     /// which counts in the size. None for imported messages, which are complete already.
     pub recipient: Option<Address>,
@@ -35,9 +35,9 @@ pub struct Owner {
     pub uidl: Option<Uidl>,
 }
 
-/// A message to commit: these accounts will own it, and these servers will get it.
+/// A message to commit: these mail folders will own it, and these servers will get it.
 ///
-/// Each account occurs once (after alias expansion, with the first recipient that led to it).
+/// Each folder occurs once (after alias expansion, with the first recipient that led to it).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delivery {
     /// For salvage and the message trace; the `Return-Path` line is already part of the body.
@@ -47,7 +47,7 @@ pub struct Delivery {
     /// The octets of the body's surrogate (RFC 6858), if it differs from the body: the message is
     /// internationalized mail and needs one for clients that read only ASCII headers.
     pub surrogate_size: Option<u64>,
-    /// The accounts that own it.
+    /// The mail folders that own it.
     pub owners: Vec<Owner>,
     /// Its recipients at other servers. Without any, there is at least one owner.
     pub remote: Option<Box<RemoteDelivery>>,

@@ -51,7 +51,7 @@ pub use domain::{Domain, DomainError};
 pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_line};
 pub use envelope::{Delivery, Owner, ReversePath};
 pub use hex::hex;
-pub use id::{AccountId, IdMinter, MessageId, MessageIdError, NodeId};
+pub use id::{AccountId, FolderKey, IdMinter, MessageId, MessageIdError, NodeId};
 pub use lru::LruMap;
 pub use network::{Network, NetworkError};
 pub use priority::Priority;

@@ -1,6 +1,6 @@
 //! Converts values for statements, and from rows.
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{AccountId, FolderKey, MessageId};
 use scylla::value::{CqlTimeuuid, CqlValue, MaybeUnset};
 use uuid::Uuid;
 
@@ -36,6 +36,7 @@ macro_rules! into_value {
 
 into_value! {
     AccountId, id => CqlValue::Uuid(Uuid::from_bytes(id.to_key()));
+    FolderKey, folder => CqlValue::Uuid(Uuid::from_bytes(folder.to_key()));
     MessageId, id => CqlValue::Timeuuid(CqlTimeuuid::from(id.to_uuid()));
     Uuid, id => CqlValue::Uuid(id);
     CqlTimeuuid, id => CqlValue::Timeuuid(id);

@@ -329,7 +329,7 @@ fn remove_account(group: &mut Group<'_>, address: &Address) -> Result<(), StepEr
         group.batch.remove(account_key(space, id));
     }
     group.batch.remove(usage_key(id));
-    group.note_removal_of_all(id);
+    group.note_removal_of_all(id.inbox());
     let leaving = account_key(Space::Leaving, id);
     group.batch.put(leaving, Vec::new());
     Ok(())

@@ -203,9 +203,11 @@ fn list(
         owners.push(MessageOwner::Queue);
     }
     for owner in head.delivery.owners {
-        let account = owner.account;
-        let exists = group.batch.get(&account_key(Space::Profile, account))?;
-        if exists.is_none() || owners.contains(&MessageOwner::Mailbox(account)) {
+        let folder = owner.folder;
+        let exists = group
+            .batch
+            .get(&account_key(Space::Profile, folder.account_of_inbox()))?;
+        if exists.is_none() || owners.contains(&MessageOwner::Folder(folder)) {
             continue;
         }
         let row = MaildropRow {
@@ -218,8 +220,8 @@ fn list(
             recipient: owner.recipient,
             imported_uidl: owner.uidl,
         };
-        group.add_listed(account, id, &row);
-        owners.push(MessageOwner::Mailbox(account));
+        group.add_listed(folder, id, &row);
+        owners.push(MessageOwner::Folder(folder));
     }
     if owners.is_empty() {
         return Err(StepError::MISSING);

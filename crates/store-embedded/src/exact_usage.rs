@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cassmail_mail::AccountId;
+use cassmail_mail::FolderKey;
 use cassmail_store::{StoreFuture, StoreResult, Usage};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -27,9 +27,9 @@ pub(crate) struct UsageTable {
 
 #[derive(Debug, Default)]
 struct TableState {
-    known: HashMap<AccountId, Usage>,
+    known: HashMap<FolderKey, Usage>,
     /// What was published since the snapshots of the listings that are being read.
-    since: HashMap<AccountId, Moved>,
+    since: HashMap<FolderKey, Moved>,
 }
 
 /// How the usage of a mailbox has changed.
@@ -44,7 +44,7 @@ struct Moved {
 /// A mailbox that is being listed in order to know its usage.
 pub(crate) struct RunningCount<'t> {
     table: &'t UsageTable,
-    account: AccountId,
+    folder: FolderKey,
     /// False while another listing of this mailbox is being read, whose result is kept.
     is_kept: bool,
 }
@@ -58,34 +58,34 @@ impl UsageTable {
         }
     }
 
-    fn get(&self, account: AccountId) -> Option<Usage> {
-        self.lock().known.get(&account).copied()
+    fn get(&self, folder: FolderKey) -> Option<Usage> {
+        self.lock().known.get(&folder).copied()
     }
 
     /// Publishes a state, and moves the sums by the changes that led to it.
-    pub(crate) fn publish(&self, changes: &[(AccountId, ListingChange)], publish: impl FnOnce()) {
+    pub(crate) fn publish(&self, changes: &[(FolderKey, ListingChange)], publish: impl FnOnce()) {
         let mut state = self.lock();
         publish();
-        for (account, change) in changes {
-            state.apply(*account, change);
+        for (folder, change) in changes {
+            state.apply(*folder, change);
         }
     }
 
     /// Begins to count a mailbox in the snapshot that `snapshot` returns.
     fn begin_count<T>(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         snapshot: impl FnOnce() -> StoreResult<T>,
     ) -> StoreResult<(T, RunningCount<'_>)> {
         let mut state = self.lock();
         let snapshot = snapshot()?;
-        let is_kept = !state.since.contains_key(&account);
+        let is_kept = !state.since.contains_key(&folder);
         if is_kept {
-            state.since.insert(account, Moved::default());
+            state.since.insert(folder, Moved::default());
         }
         let count = RunningCount {
             table: self,
-            account,
+            folder,
             is_kept,
         };
         Ok((snapshot, count))
@@ -97,25 +97,25 @@ impl UsageTable {
 }
 
 impl TableState {
-    fn apply(&mut self, account: AccountId, change: &ListingChange) {
+    fn apply(&mut self, folder: FolderKey, change: &ListingChange) {
         let nothing = Usage::default();
         let (added, removed) = match change {
             ListingChange::Added(entry) => (Usage::of_one(entry.size), nothing),
             ListingChange::Removed(_, removed) => (nothing, *removed),
-            ListingChange::Unknown => return self.forget(account),
+            ListingChange::Unknown => return self.forget(folder),
         };
-        if let Some(usage) = self.known.get_mut(&account) {
+        if let Some(usage) = self.known.get_mut(&folder) {
             *usage = usage.plus(added).minus(removed);
         }
-        if let Some(moved) = self.since.get_mut(&account) {
+        if let Some(moved) = self.since.get_mut(&folder) {
             moved.added = moved.added.plus(added);
             moved.removed = moved.removed.plus(removed);
         }
     }
 
-    fn forget(&mut self, account: AccountId) {
-        self.known.remove(&account);
-        if let Some(moved) = self.since.get_mut(&account) {
+    fn forget(&mut self, folder: FolderKey) {
+        self.known.remove(&folder);
+        if let Some(moved) = self.since.get_mut(&folder) {
             moved.is_unknown = true;
         }
     }
@@ -128,7 +128,7 @@ impl RunningCount<'_> {
             return listed;
         }
         let mut state = self.table.lock();
-        let moved = state.since.remove(&self.account).unwrap_or_default();
+        let moved = state.since.remove(&self.folder).unwrap_or_default();
         if moved.is_unknown {
             return listed;
         }
@@ -136,7 +136,7 @@ impl RunningCount<'_> {
         if state.known.len() >= self.table.capacity {
             state.known.clear();
         }
-        state.known.insert(self.account, usage);
+        state.known.insert(self.folder, usage);
         usage
     }
 }
@@ -145,24 +145,25 @@ impl Drop for RunningCount<'_> {
     /// The listing failed.
     fn drop(&mut self) {
         if self.is_kept {
-            self.table.lock().since.remove(&self.account);
+            self.table.lock().since.remove(&self.folder);
         }
     }
 }
 
 impl Embedded {
-    /// Keeps the promise of [`Usages::exact_usage`](cassmail_store::Usages::exact_usage).
-    pub(crate) fn usage_of(&self, account: AccountId) -> StoreFuture<'_, Usage> {
+    /// The usage of a mail folder, with the promise of
+    /// [`Usages::exact_usage`](cassmail_store::Usages::exact_usage).
+    pub(crate) fn usage_of(&self, folder: FolderKey) -> StoreFuture<'_, Usage> {
         Box::pin(async move {
             drop(self.shared.snapshot(LIST)?);
-            if let Some(usage) = self.shared.usage_table.get(account) {
+            if let Some(usage) = self.shared.usage_table.get(folder) {
                 return Ok(usage);
             }
-            if let Some(usage) = count(&self.shared, account, MAX_DIRECTLY_LISTED)? {
+            if let Some(usage) = count(&self.shared, folder, MAX_DIRECTLY_LISTED)? {
                 return Ok(usage);
             }
             let shared = Arc::clone(&self.shared);
-            let counting = move || count(&shared, account, usize::MAX);
+            let counting = move || count(&shared, folder, usize::MAX);
             let counted = tokio::task::spawn_blocking(counting).await;
             let counted = counted.map_err(|error| engine(LIST, error))??;
             Ok(counted.unwrap_or_default())
@@ -171,12 +172,12 @@ impl Embedded {
 }
 
 /// Lists a mailbox and keeps its usage; none if it has at least `max_entries` messages.
-fn count(shared: &Shared, account: AccountId, max_entries: usize) -> StoreResult<Option<Usage>> {
+fn count(shared: &Shared, folder: FolderKey, max_entries: usize) -> StoreResult<Option<Usage>> {
     let begun = shared
         .usage_table
-        .begin_count(account, || shared.snapshot(LIST));
+        .begin_count(folder, || shared.snapshot(LIST));
     let (snapshot, count) = begun?;
-    let Some(mut listing) = Listing::begin(snapshot, account)? else {
+    let Some(mut listing) = Listing::begin(snapshot, folder)? else {
         return Ok(Some(Usage::default()));
     };
     let is_whole = listing.read(max_entries)? == Coverage::Complete;
@@ -187,12 +188,12 @@ fn count(shared: &Shared, account: AccountId, max_entries: usize) -> StoreResult
 mod tests {
     use std::collections::BTreeSet;
 
-    use cassmail_mail::{MaildropEntry, MessageId};
+    use cassmail_mail::{AccountId, MaildropEntry, MessageId};
 
     use super::*;
 
-    fn account(generation: u64) -> AccountId {
-        AccountId::of(&"alice@example.org".parse().unwrap(), generation)
+    fn folder(generation: u64) -> FolderKey {
+        AccountId::of(&"alice@example.org".parse().unwrap(), generation).inbox()
     }
 
     fn usage(messages: u64, octets: u64) -> Usage {
@@ -213,11 +214,11 @@ mod tests {
     }
 
     /// Counts a mailbox while these changes are published.
-    fn count_during(table: &UsageTable, account: AccountId, changes: &[ListingChange]) -> Usage {
-        let ((), count) = table.begin_count(account, || Ok(())).unwrap();
+    fn count_during(table: &UsageTable, folder: FolderKey, changes: &[ListingChange]) -> Usage {
+        let ((), count) = table.begin_count(folder, || Ok(())).unwrap();
         let changes: Vec<_> = changes
             .iter()
-            .map(|change| (account, change.clone()))
+            .map(|change| (folder, change.clone()))
             .collect();
         table.publish(&changes, || {});
         count.finish(usage(10, 1000))
@@ -225,19 +226,19 @@ mod tests {
 
     #[test]
     fn a_known_usage_follows_the_published_changes() {
-        let (table, alice) = (UsageTable::with_capacity(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), folder(1));
         assert_eq!(count_during(&table, alice, &[]), usage(10, 1000));
         table.publish(&[(alice, added(7)), (alice, removed(3, 500))], || {});
-        table.publish(&[(account(2), added(9))], || {});
+        table.publish(&[(folder(2), added(9))], || {});
         assert_eq!(table.get(alice), Some(usage(8, 507)));
-        assert_eq!(table.get(account(2)), None);
+        assert_eq!(table.get(folder(2)), None);
         table.publish(&[(alice, ListingChange::Unknown)], || {});
         assert_eq!(table.get(alice), None);
     }
 
     #[test]
     fn changes_during_a_listing_are_counted_once() {
-        let (table, alice) = (UsageTable::with_capacity(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), folder(1));
         table.publish(&[(alice, added(5))], || {});
         let changes = [added(7), removed(1, 100), added(1)];
         assert_eq!(count_during(&table, alice, &changes), usage(11, 908));
@@ -246,7 +247,7 @@ mod tests {
 
     #[test]
     fn a_usage_is_not_kept_if_messages_of_unknown_size_were_removed_meanwhile() {
-        let (table, alice) = (UsageTable::with_capacity(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), folder(1));
         let changes = [added(7), ListingChange::Unknown];
         assert_eq!(count_during(&table, alice, &changes), usage(10, 1000));
         assert_eq!(table.get(alice), None);
@@ -257,7 +258,7 @@ mod tests {
     /// The later one has another snapshot, so it must not take the changes of the first.
     #[test]
     fn of_two_listings_at_once_the_first_is_kept() {
-        let (table, alice) = (UsageTable::with_capacity(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), folder(1));
         let ((), first) = table.begin_count(alice, || Ok(())).unwrap();
         table.publish(&[(alice, added(7))], || {});
         let ((), second) = table.begin_count(alice, || Ok(())).unwrap();
@@ -269,7 +270,7 @@ mod tests {
 
     #[test]
     fn a_listing_that_fails_leaves_nothing() {
-        let (table, alice) = (UsageTable::with_capacity(100), account(1));
+        let (table, alice) = (UsageTable::with_capacity(100), folder(1));
         drop(table.begin_count(alice, || Ok(())).unwrap());
         assert!(table.lock().since.is_empty());
         assert_eq!(count_during(&table, alice, &[added(1)]), usage(11, 1001));
@@ -279,7 +280,7 @@ mod tests {
     fn the_number_of_known_mailboxes_is_limited() {
         let table = UsageTable::with_capacity(3);
         let known = (1..=7).map(|generation| {
-            count_during(&table, account(generation), &[]);
+            count_during(&table, folder(generation), &[]);
             table.lock().known.len()
         });
         assert_eq!(known.collect::<Vec<_>>(), [1, 2, 3, 1, 2, 3, 1]);

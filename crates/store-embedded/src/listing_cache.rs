@@ -12,7 +12,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId, Uidl};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Uidl};
 use parking_lot::Mutex;
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
@@ -36,10 +36,10 @@ pub(crate) struct ListingCache {
 }
 
 struct CacheState {
-    listings: Cache<AccountId, CachedListing, BySize>,
+    listings: Cache<FolderKey, CachedListing, BySize>,
     /// Mailboxes that are being read from the index and have not changed meanwhile, each with the
     /// number that its reads share.
-    reads: HashMap<AccountId, u64>,
+    reads: HashMap<FolderKey, u64>,
     next_read: u64,
 }
 
@@ -64,7 +64,7 @@ pub(crate) enum Lookup<'c> {
 /// A listing that is being read from the index.
 pub(crate) struct RunningRead<'c> {
     cache: &'c ListingCache,
-    account: AccountId,
+    folder: FolderKey,
     number: u64,
 }
 
@@ -82,28 +82,28 @@ impl ListingCache {
         }
     }
 
-    pub(crate) fn look_up(&self, account: AccountId) -> Lookup<'_> {
+    pub(crate) fn look_up(&self, folder: FolderKey) -> Lookup<'_> {
         let state = &mut *self.state.lock();
-        if let Some(listing) = state.listings.get(&account) {
+        if let Some(listing) = state.listings.get(&folder) {
             return Lookup::Hit(Arc::clone(&listing.entries));
         }
         state.next_read = state.next_read.wrapping_add(1);
         Lookup::Miss(RunningRead {
             cache: self,
-            account,
-            number: *state.reads.entry(account).or_insert(state.next_read),
+            folder,
+            number: *state.reads.entry(folder).or_insert(state.next_read),
         })
     }
 
     /// Publishes a state, and applies the changes that led to it to the cached listings.
-    pub(crate) fn publish(&self, changes: &[(AccountId, ListingChange)], publish: impl FnOnce()) {
+    pub(crate) fn publish(&self, changes: &[(FolderKey, ListingChange)], publish: impl FnOnce()) {
         let mut state = self.state.lock();
         publish();
-        for (account, change) in changes {
-            state.reads.remove(account);
-            let size = state.apply(*account, change);
+        for (folder, change) in changes {
+            state.reads.remove(folder);
+            let size = state.apply(*folder, change);
             if size.is_none_or(|size| size > self.max_listing_size) {
-                state.listings.remove(account);
+                state.listings.remove(folder);
             }
         }
         state.evict_excess();
@@ -112,9 +112,9 @@ impl ListingCache {
 
 impl CacheState {
     /// Changes a cached listing, and returns its new size; none if the listing is not known.
-    fn apply(&mut self, account: AccountId, change: &ListingChange) -> Option<u64> {
+    fn apply(&mut self, folder: FolderKey, change: &ListingChange) -> Option<u64> {
         // A delivery is no use of the listing: a mailbox that nobody polls shall be evicted.
-        let mut listing = self.listings.peek_mut(&account)?;
+        let mut listing = self.listings.peek_mut(&folder)?;
         match change {
             ListingChange::Added(entry) => listing.insert(entry.clone()),
             ListingChange::Removed(ids, _) => listing.remove(ids),
@@ -132,8 +132,8 @@ impl CacheState {
     }
 
     /// Ends the reads with this number; false if the mailbox has changed since they began.
-    fn end_read(&mut self, account: AccountId, number: u64) -> bool {
-        self.reads.get(&account) == Some(&number) && self.reads.remove(&account).is_some()
+    fn end_read(&mut self, folder: FolderKey, number: u64) -> bool {
+        self.reads.get(&folder) == Some(&number) && self.reads.remove(&folder).is_some()
     }
 }
 
@@ -149,15 +149,15 @@ impl RunningRead<'_> {
             uidls_size,
         };
         let mut state = self.cache.state.lock();
-        if state.end_read(self.account, self.number) {
-            state.listings.insert(self.account, listing);
+        if state.end_read(self.folder, self.number) {
+            state.listings.insert(self.folder, listing);
         }
     }
 }
 
 impl Drop for RunningRead<'_> {
     fn drop(&mut self) {
-        self.cache.state.lock().end_read(self.account, self.number);
+        self.cache.state.lock().end_read(self.folder, self.number);
     }
 }
 
@@ -200,8 +200,8 @@ impl CachedListing {
     }
 }
 
-impl Weighter<AccountId, CachedListing> for BySize {
-    fn weight(&self, _: &AccountId, listing: &CachedListing) -> u64 {
+impl Weighter<FolderKey, CachedListing> for BySize {
+    fn weight(&self, _: &FolderKey, listing: &CachedListing) -> u64 {
         listing.size()
     }
 }
@@ -218,6 +218,7 @@ fn uidl_size(entry: &MaildropEntry) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use cassmail_mail::AccountId;
     use cassmail_store::Usage;
 
     use super::*;
@@ -237,31 +238,31 @@ mod tests {
         (0..).map(entry).take(count).collect()
     }
 
-    fn account(generation: u64) -> AccountId {
-        AccountId::of(&"alice@example.org".parse().unwrap(), generation)
+    fn folder(generation: u64) -> FolderKey {
+        AccountId::of(&"alice@example.org".parse().unwrap(), generation).inbox()
     }
 
-    fn cached(cache: &ListingCache, account: AccountId) -> Option<Vec<MaildropEntry>> {
-        match cache.look_up(account) {
+    fn cached(cache: &ListingCache, folder: FolderKey) -> Option<Vec<MaildropEntry>> {
+        match cache.look_up(folder) {
             Lookup::Hit(entries) => Some(entries.to_vec()),
             Lookup::Miss(_) => None,
         }
     }
 
-    fn begin_read(cache: &ListingCache, account: AccountId) -> RunningRead<'_> {
-        match cache.look_up(account) {
+    fn begin_read(cache: &ListingCache, folder: FolderKey) -> RunningRead<'_> {
+        match cache.look_up(folder) {
             Lookup::Hit(_) => panic!("it is cached"),
             Lookup::Miss(read) => read,
         }
     }
 
-    fn add(cache: &ListingCache, account: AccountId, number: u128) {
-        cache.publish(&[(account, ListingChange::Added(entry(number)))], || {});
+    fn add(cache: &ListingCache, folder: FolderKey, number: u128) {
+        cache.publish(&[(folder, ListingChange::Added(entry(number)))], || {});
     }
 
     #[test]
     fn a_cached_listing_follows_the_published_changes() {
-        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), account(1));
+        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), folder(1));
         begin_read(&cache, alice).finish(&[10, 11, 12].map(entry));
         add(&cache, alice, 13);
         add(&cache, alice, 5);
@@ -275,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_read_that_began_before_a_change_is_not_cached() {
-        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), account(1));
+        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), folder(1));
         let before = begin_read(&cache, alice);
         add(&cache, alice, 5);
         let after = begin_read(&cache, alice);
@@ -287,13 +288,13 @@ mod tests {
     #[test]
     fn a_read_that_fails_leaves_nothing() {
         let cache = ListingCache::with_capacity(CAPACITY);
-        drop(begin_read(&cache, account(1)));
+        drop(begin_read(&cache, folder(1)));
         assert!(cache.state.lock().reads.is_empty());
     }
 
     #[test]
     fn a_listing_takes_at_most_a_quarter_of_the_cache() {
-        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), account(1));
+        let (cache, alice) = (ListingCache::with_capacity(CAPACITY), folder(1));
         begin_read(&cache, alice).finish(&entries(500));
         assert_eq!(cached(&cache, alice), None);
         begin_read(&cache, alice).finish(&entries(300));
@@ -305,13 +306,13 @@ mod tests {
     #[test]
     fn deliveries_do_not_grow_the_cache_beyond_its_capacity() {
         let cache = ListingCache::with_capacity(CAPACITY);
-        let accounts: Vec<_> = (1..=100).map(account).collect();
-        for &account in &accounts {
-            begin_read(&cache, account).finish(&[]);
+        let folders: Vec<_> = (1..=100).map(folder).collect();
+        for &folder in &folders {
+            begin_read(&cache, folder).finish(&[]);
         }
         for number in 0..100 {
-            for &account in &accounts {
-                add(&cache, account, number);
+            for &folder in &folders {
+                add(&cache, folder, number);
                 assert!(cache.state.lock().listings.weight() <= CAPACITY);
             }
         }
@@ -322,7 +323,7 @@ mod tests {
     fn polls_in_a_cycle_have_hits_if_half_of_the_listings_fit() {
         let cache = ListingCache::with_capacity(CAPACITY);
         let mailboxes = 2 * CAPACITY / listing_size(10, 0);
-        let is_hit = |generation: &u64| match cache.look_up(account(*generation)) {
+        let is_hit = |generation: &u64| match cache.look_up(folder(*generation)) {
             Lookup::Hit(_) => true,
             Lookup::Miss(read) => {
                 read.finish(&entries(10));

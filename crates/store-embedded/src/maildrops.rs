@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
     BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreFuture, StoreResult,
@@ -52,15 +52,15 @@ impl Maildrops for Embedded {
         })
     }
 
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
+    fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
         Box::pin(async move {
-            let lookup = self.shared.listing_cache.look_up(account);
+            let lookup = self.shared.listing_cache.look_up(folder);
             let snapshot = self.shared.snapshot(LIST)?;
             let read = match lookup {
                 Lookup::Hit(entries) => return Ok(entries.to_vec()),
                 Lookup::Miss(read) => read,
             };
-            let Some(listing) = Listing::begin(snapshot, account)? else {
+            let Some(listing) = Listing::begin(snapshot, folder)? else {
                 return Ok(Vec::new());
             };
             let entries = listing.read_all().await?;
@@ -69,17 +69,17 @@ impl Maildrops for Embedded {
         })
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        Box::pin(reading::open(&self.shared, account, id))
+    fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        Box::pin(reading::open(&self.shared, folder, id))
     }
 
     fn remove(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
-        Box::pin(self.remove_listed(account, ids, None))
+        Box::pin(self.remove_listed(folder, ids, None))
     }
 }
 
@@ -87,7 +87,7 @@ impl Embedded {
     /// Removes messages: with times into the trash, else permanently.
     pub(crate) async fn remove_listed(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         trash: Option<TrashTimes>,
     ) -> StoreResult<Removed> {
@@ -95,14 +95,14 @@ impl Embedded {
             let (octets, portion) = (size_of_val(portion), portion.to_vec());
             let step = move |group: &mut Group<'_>| {
                 // The cleaner may just have passed the trash of a removed account.
-                let profile = account_key(Space::Profile, account);
+                let profile = account_key(Space::Profile, folder.account_of_inbox());
                 if trash.is_some() && group.batch.get(&profile)?.is_none() {
                     return Ok(());
                 }
-                group.prefetch_listed(account, &portion)?;
+                group.prefetch_listed(folder, &portion)?;
                 portion
                     .into_iter()
-                    .try_for_each(|id| group.remove_listed(account, id, trash))
+                    .try_for_each(|id| group.remove_listed(folder, id, trash))
             };
             let removed = self.shared.change(REMOVE, octets, step).await;
             removed.map_err(|error| match n {
@@ -132,7 +132,7 @@ pub(crate) enum Coverage {
 /// A listing that is being read, in parts.
 pub(crate) struct Listing {
     snapshot: Arc<dyn Snapshot>,
-    account: AccountId,
+    folder: FolderKey,
     pub(crate) entries: Vec<MaildropEntry>,
 }
 
@@ -140,14 +140,14 @@ impl Listing {
     /// Begins a listing; none if the account does not exist.
     pub(crate) fn begin(
         snapshot: Arc<dyn Snapshot>,
-        account: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<Option<Self>> {
-        let (space, key) = account_key(Space::Profile, account);
+        let (space, key) = account_key(Space::Profile, folder.account_of_inbox());
         let exists = snapshot.get(space, &key);
         let exists = exists.map_err(|error| unreadable(LIST, error))?.is_some();
         Ok(exists.then(|| Self {
             snapshot,
-            account,
+            folder,
             entries: Vec::new(),
         }))
     }
@@ -164,7 +164,7 @@ impl Listing {
 
     /// Reads at most `max_entries` more entries.
     pub(crate) fn read(&mut self, max_entries: usize) -> StoreResult<Coverage> {
-        let prefix = self.account.to_key();
+        let prefix = self.folder.to_key();
         let last = self.entries.last().map(|last| last.id);
         let after = last.map(|id| [prefix, id.to_key()].concat());
         let max_entries = self.entries.len().saturating_add(max_entries);

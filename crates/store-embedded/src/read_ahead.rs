@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use parking_lot::Mutex;
 
 use crate::index::{Snapshot, Space, go_on_while};
@@ -40,7 +40,7 @@ type Rows = VecDeque<(MessageId, Vec<u8>)>;
 /// The rows that follow the message that was opened last.
 #[derive(Debug)]
 struct Window {
-    account: AccountId,
+    folder: FolderKey,
     last_opened: MessageId,
     rows: Rows,
 }
@@ -50,15 +50,15 @@ impl ReadAhead {
     /// none, the caller has to look it up; that also reports errors of the index.
     pub(crate) fn row(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
         snapshot: impl FnOnce() -> Option<Arc<dyn Snapshot>>,
     ) -> Option<MaildropRow> {
-        let (mut window, removals) = self.take_window(account, id);
+        let (mut window, removals) = self.take_window(folder, id);
         let skipped = window.rows.partition_point(|(listed, _)| *listed < id);
         window.rows.drain(..skipped);
         if window.rows.is_empty() && window.last_opened < id {
-            window.rows = scan(&*snapshot()?, account, id)?;
+            window.rows = scan(&*snapshot()?, folder, id)?;
         }
         window.last_opened = id;
         let row = window.rows.pop_front_if(|(listed, _)| *listed == id);
@@ -67,23 +67,23 @@ impl ReadAhead {
     }
 
     /// Drops the rows of mailboxes from which these published changes removed messages.
-    pub(crate) fn forget_removed(&self, changes: &[(AccountId, ListingChange)]) {
-        for (account, change) in changes {
+    pub(crate) fn forget_removed(&self, changes: &[(FolderKey, ListingChange)]) {
+        for (folder, change) in changes {
             if !matches!(change, ListingChange::Added(..)) {
                 let mut state = self.state.lock();
                 state.removals = state.removals.wrapping_add(1);
-                state.windows.retain(|window| window.account != *account);
+                state.windows.retain(|window| window.folder != *folder);
             }
         }
     }
 
     /// The window of a mailbox, or a new one at this message; and the number of removals so far.
-    fn take_window(&self, account: AccountId, id: MessageId) -> (Window, u64) {
+    fn take_window(&self, folder: FolderKey, id: MessageId) -> (Window, u64) {
         let mut state = self.state.lock();
-        let place = state.windows.iter().rposition(|it| it.account == account);
+        let place = state.windows.iter().rposition(|it| it.folder == folder);
         let found = place.and_then(|place| state.windows.remove(place));
         let window = found.unwrap_or_else(|| Window {
-            account,
+            folder,
             last_opened: id,
             rows: Rows::new(),
         });
@@ -103,12 +103,14 @@ impl ReadAhead {
     }
 }
 
-/// The rows of a mailbox from this message on; none if the account does not exist, or on an error.
-fn scan(snapshot: &dyn Snapshot, account: AccountId, first: MessageId) -> Option<Rows> {
-    let (space, prefix) = account_key(Space::Profile, account);
-    snapshot.get(space, &prefix).ok()??;
+/// The rows of a folder from this message on; none if its account does not exist, or on an error.
+fn scan(snapshot: &dyn Snapshot, folder: FolderKey, first: MessageId) -> Option<Rows> {
+    let (space, profile) = account_key(Space::Profile, folder.account_of_inbox());
+    snapshot.get(space, &profile).ok()??;
+
+    let prefix = folder.to_key();
     let before = u128::from_be_bytes(first.to_key()).checked_sub(1)?;
-    let (space, after) = maildrop_key(account, MessageId::from_key(before.to_be_bytes()));
+    let (space, after) = maildrop_key(folder, MessageId::from_key(before.to_be_bytes()));
     let mut rows = Rows::new();
     let scanned = snapshot.scan(space, &prefix, Some(&after), &mut |key, value| {
         rows.extend(listed_id(key).map(|id| (id, value.to_vec())));
@@ -133,7 +135,7 @@ mod tests {
     }
 
     async fn error_of_opening(test: &TestStore, id: MessageId) -> Option<ErrorKind> {
-        let opened = test.store.open(test.account, id).await;
+        let opened = test.store.open(test.account.inbox(), id).await;
         opened.err().map(|error| error.kind())
     }
 
@@ -142,7 +144,8 @@ mod tests {
     fn read_ahead(test: &TestStore, ids: &[MessageId]) -> (IndexReads, usize) {
         let counting = CountingSnapshot::of(test.store.shared.snapshot("count").unwrap());
         let read_ahead = ReadAhead::default();
-        let row = |id: &MessageId| read_ahead.row(test.account, *id, || Some(counting.clone()));
+        let row =
+            |id: &MessageId| read_ahead.row(test.account.inbox(), *id, || Some(counting.clone()));
         let found = ids.iter().filter_map(row).count();
         (counting.reads(), found)
     }
@@ -179,7 +182,7 @@ mod tests {
         let timeout = Timeout(std::time::Duration::MAX);
         let removed = test
             .store
-            .remove(test.account, vec![shared_id], timeout)
+            .remove(test.account.inbox(), vec![shared_id], timeout)
             .await;
         assert_eq!(removed.unwrap().count(), 1);
         assert_eq!(
@@ -205,7 +208,7 @@ mod tests {
     #[tokio::test]
     async fn rows_that_were_read_during_a_removal_are_not_kept() {
         let (test, ids) = store_with(3).await;
-        let (read_ahead, alice) = (ReadAhead::default(), test.account);
+        let (read_ahead, alice) = (ReadAhead::default(), test.account.inbox());
         let overtaken = || {
             read_ahead.forget_removed(&[(alice, ListingChange::Unknown)]);
             test.store.shared.snapshot("read").ok()
@@ -219,8 +222,8 @@ mod tests {
     fn the_number_of_windows_is_limited() {
         let read_ahead = ReadAhead::default();
         for number in 0..=u8::MAX {
-            let account = AccountId::from_key([number; 16]);
-            read_ahead.row(account, MessageId::from_key([1; 16]), || None);
+            let folder = FolderKey::from_key([number; 16]);
+            read_ahead.row(folder, MessageId::from_key([1; 16]), || None);
         }
         assert_eq!(read_ahead.state.lock().windows.len(), MAX_WINDOWS);
     }

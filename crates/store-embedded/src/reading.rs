@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::encryption::{BodyDecryptor, PieceError, decrypt_value};
 use cassmail_store::queue::QueuedBody;
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
@@ -28,11 +28,11 @@ const READ: &str = "read the message";
 /// Opens the body of a listed message.
 pub(crate) async fn open(
     shared: &Arc<Shared>,
-    account: AccountId,
+    folder: FolderKey,
     id: MessageId,
 ) -> StoreResult<Box<dyn BodyReader>> {
-    let find = |snapshot: &dyn Snapshot| find_listed(snapshot, account, id);
-    let (listed, stored) = match open_read_ahead(shared, account, id).await {
+    let find = |snapshot: &dyn Snapshot| find_listed(snapshot, folder, id);
+    let (listed, stored) = match open_read_ahead(shared, folder, id).await {
         Some(opened) => opened,
         None => open_stored(shared, id, find).await?,
     };
@@ -44,11 +44,11 @@ pub(crate) async fn open(
 /// been removed since, and only rows of one snapshot tell that from damage.
 async fn open_read_ahead(
     shared: &Arc<Shared>,
-    account: AccountId,
+    folder: FolderKey,
     id: MessageId,
 ) -> Option<(MaildropRow, Box<dyn BodyReader>)> {
     let snapshot = || shared.snapshot(OPEN).ok();
-    let listed = shared.read_ahead.row(account, id, snapshot)?;
+    let listed = shared.read_ahead.row(folder, id, snapshot)?;
     let ((), stored) = open_stored(shared, id, |_| Ok(())).await.ok()?;
     Some((listed, stored))
 }
@@ -56,11 +56,11 @@ async fn open_read_ahead(
 /// Opens the body of a message in the trash.
 pub(crate) async fn open_trashed(
     shared: &Arc<Shared>,
-    account: AccountId,
+    folder: FolderKey,
     id: MessageId,
 ) -> StoreResult<Box<dyn BodyReader>> {
     let find = |snapshot: &dyn Snapshot| {
-        let row = get(snapshot, trash_key(account, id))?.ok_or_else(missing)?;
+        let row = get(snapshot, trash_key(folder, id))?.ok_or_else(missing)?;
         decode_trashed(&row).ok_or_else(|| damaged_row(OPEN))
     };
     let ((_, row), stored) = open_stored(shared, id, find).await?;
@@ -133,11 +133,15 @@ fn missing() -> StoreError {
 
 fn find_listed(
     snapshot: &dyn Snapshot,
-    account: AccountId,
+    folder: FolderKey,
     id: MessageId,
 ) -> StoreResult<MaildropRow> {
-    get(snapshot, account_key(Space::Profile, account))?.ok_or_else(missing)?;
-    let listed = get(snapshot, maildrop_key(account, id))?.ok_or_else(missing)?;
+    get(
+        snapshot,
+        account_key(Space::Profile, folder.account_of_inbox()),
+    )?
+    .ok_or_else(missing)?;
+    let listed = get(snapshot, maildrop_key(folder, id))?.ok_or_else(missing)?;
     MaildropRow::decode(&listed).ok_or_else(|| damaged_row(OPEN))
 }
 

@@ -268,10 +268,10 @@ fn drop_message(
 ) -> Result<(), StepError> {
     for &owner in &message.owners {
         match owner {
-            MessageOwner::Mailbox(account) => {
-                group.batch.remove(maildrop_key(account, message.id));
+            MessageOwner::Folder(folder) => {
+                group.batch.remove(maildrop_key(folder, message.id));
                 // Older programs do not know this space, so nothing is written to it without need.
-                let trashed = trash_key(account, message.id);
+                let trashed = trash_key(folder, message.id);
                 if group.batch.get(&trashed)?.is_some() {
                     group.batch.remove(trashed);
                 }

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | meta | a name of [`meta`] | a position, an id, a number; behind `note.`: a small record; |
 //! |      |                    | behind `used.` and an account: how full its maildrop is |
-//! | maildrop | account, message | size as given out, imported UIDL, recipient as named; then, if |
+//! | maildrop | folder, message  | size as given out, imported UIDL, recipient as named; then, if |
 //! |          |                  | there is one, the size of the surrogate |
 //! | message | message | how many owners are left, size, hash, where it is |
 //! | unproven | where the bodies of a group end | the messages that it added, and whose they are |
@@ -15,13 +15,13 @@
 //! | leaving | an account whose mail is still to be removed | nothing |
 //! | admin | `a` and the name of an administrator, `t` and the id of a token | as domains |
 //! | audit | the id of a record, each bit turned, so that the latest stands first | as domains |
-//! | trash | account, message as in audit | kept until, removed at; then as in maildrop |
+//! | trash | folder, message as in audit | kept until, removed at; then as in maildrop |
 //! | queue, due | see `queue/rows.rs` | the same |
 //!
 //! The keys of all other spaces sort by their meaning: ids by their time, numbers by their value.
 
 use cassmail_mail::{
-    AccountId, Address, Domain, LocalPart, MaildropEntry, MessageId, SurrogateSize, Uidl,
+    AccountId, Address, Domain, FolderKey, LocalPart, MaildropEntry, MessageId, SurrogateSize, Uidl,
 };
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{ListedKind, RecordKind};
@@ -72,8 +72,8 @@ pub(crate) fn record_prefix(kind: RecordKind) -> (Space, &'static [u8]) {
     }
 }
 
-pub(crate) fn maildrop_key(account: AccountId, id: MessageId) -> RowKey {
-    let key = [account.to_key(), id.to_key()].concat();
+pub(crate) fn maildrop_key(folder: FolderKey, id: MessageId) -> RowKey {
+    let key = [folder.to_key(), id.to_key()].concat();
     (Space::Maildrop, key)
 }
 
@@ -85,6 +85,11 @@ pub(crate) fn listed_id(key: &[u8]) -> Option<MessageId> {
 /// The account of a key that begins with one.
 pub(crate) fn account_of(key: &[u8]) -> Option<AccountId> {
     key.first_chunk().copied().map(AccountId::from_key)
+}
+
+/// The mail folder of a key of the spaces maildrop and trash.
+pub(crate) fn folder_of(key: &[u8]) -> Option<FolderKey> {
+    key.first_chunk().copied().map(FolderKey::from_key)
 }
 
 pub(crate) fn message_key(id: MessageId) -> RowKey {
@@ -134,11 +139,11 @@ pub(crate) fn audited_id(key: &[u8]) -> Option<MessageId> {
     Some(MessageId::from_key(turned.map(|octet| !octet)))
 }
 
-/// The newest message of an account sorts first.
-pub(crate) fn trash_key(account: AccountId, id: MessageId) -> RowKey {
+/// The newest message of a mail folder sorts first.
+pub(crate) fn trash_key(folder: FolderKey, id: MessageId) -> RowKey {
     (
         Space::Trash,
-        [&account.to_key()[..], &audit_key(id).1].concat(),
+        [&folder.to_key()[..], &audit_key(id).1].concat(),
     )
 }
 
@@ -178,19 +183,19 @@ pub(crate) fn decode_number(value: &[u8]) -> Option<u64> {
 /// An owner of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MessageOwner {
-    /// The mailbox of this account.
-    Mailbox(AccountId),
+    /// This mail folder.
+    Folder(FolderKey),
     /// The queue for other servers, however many entries the message has.
     Queue,
 }
 
 impl MessageOwner {
-    /// The key of the queue. No account has it, since their ids are UUIDs of version 8.
+    /// The key of the queue. No mail folder has it, since theirs are UUIDs of version 8.
     const QUEUE: [u8; 16] = [0xff; 16];
 
     fn to_key(self) -> [u8; 16] {
         match self {
-            Self::Mailbox(account) => account.to_key(),
+            Self::Folder(folder) => folder.to_key(),
             Self::Queue => Self::QUEUE,
         }
     }
@@ -198,7 +203,7 @@ impl MessageOwner {
     fn from_key(key: [u8; 16]) -> Self {
         match key {
             Self::QUEUE => Self::Queue,
-            key => Self::Mailbox(AccountId::from_key(key)),
+            key => Self::Folder(FolderKey::from_key(key)),
         }
     }
 }
@@ -409,7 +414,7 @@ mod tests {
     #[test]
     fn added_messages_are_decoded_as_they_were_encoded() {
         let alice = AccountId::of(&"alice@example.org".parse().unwrap(), 1);
-        let owners = [MessageOwner::Mailbox(alice), MessageOwner::Queue];
+        let owners = [MessageOwner::Folder(alice.inbox()), MessageOwner::Queue];
         let added = [2_u8, 1].map(|n| AddedMessage {
             id: MessageId::from_key([n; 16]),
             owners: owners[..usize::from(n)].to_vec(),

@@ -338,10 +338,10 @@ impl<'a> Salvage<'a> {
         for (key, value) in queue_rows(&head.delivery, &entries) {
             self.put(key, value);
         }
-        // Of several entries for an account, the first one was used for the delivery.
+        // Of several entries for a mail folder, the first one was used for the delivery.
         let mut owners: Vec<Owner> = Vec::new();
         for owner in head.delivery.owners {
-            if owners.iter().all(|other| other.account != owner.account) {
+            if owners.iter().all(|other| other.folder != owner.folder) {
                 owners.push(owner);
             }
         }
@@ -353,8 +353,9 @@ impl<'a> Salvage<'a> {
         };
         self.put(message_key(id), row.encode());
         for owner in owners {
-            let found = self.accounts.entry(owner.account).or_default();
-            found.note(owner.account, id, owner.recipient.as_ref());
+            let account = owner.folder.account_of_inbox();
+            let found = self.accounts.entry(account).or_default();
+            found.note(account, id, owner.recipient.as_ref());
             let listed = MaildropRow {
                 size: delivered_size(head.size, owner.recipient.as_ref()),
                 surrogate_size: delivered_surrogate_size(
@@ -365,7 +366,7 @@ impl<'a> Salvage<'a> {
                 recipient: owner.recipient,
                 imported_uidl: owner.uidl,
             };
-            self.put(maildrop_key(owner.account, id), listed.encode());
+            self.put(maildrop_key(owner.folder, id), listed.encode());
         }
         self.write_when(MAX_CHANGES_PER_BATCH)
     }

@@ -51,7 +51,7 @@ impl TestStore {
 
     pub(crate) async fn deliver(&self, body: &'static [u8]) -> MessageId {
         let owner = Owner {
-            account: self.account,
+            folder: self.account.inbox(),
             recipient: None,
             uidl: None,
         };

@@ -1,6 +1,6 @@
 //! The trash. A trash row owns its message like a mailbox row, so the cleaner keeps the body.
 
-use cassmail_mail::{AccountId, MessageId, Removed};
+use cassmail_mail::{FolderKey, MessageId, Removed};
 use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes, trash_pages};
 use cassmail_store::{BodyReader, StoreFuture, Timeout, Usage};
 use futures_util::TryStreamExt as _;
@@ -14,20 +14,20 @@ use crate::{Embedded, reading};
 impl Trash for Embedded {
     fn trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         times: TrashTimes,
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         Box::pin(async move {
             self.shared.raise_format(REMOVE, Format::Trash).await?;
-            self.remove_listed(account, ids, Some(times)).await
+            self.remove_listed(folder, ids, Some(times)).await
         })
     }
 
     fn list_trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         before: Option<TrashKey>,
         limit: usize,
     ) -> StoreFuture<'_, Vec<TrashEntry>> {
@@ -44,8 +44,8 @@ impl Trash for Embedded {
                     times,
                 }))
             };
-            let after = before.map(|key| trash_key(account, key.id).1);
-            let place = (Space::Trash, &account.to_key()[..]);
+            let after = before.map(|key| trash_key(folder, key.id).1);
+            let place = (Space::Trash, &folder.to_key()[..]);
             self.read_all(
                 "list the trash",
                 place,
@@ -58,15 +58,15 @@ impl Trash for Embedded {
 
     fn open_trashed(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         key: TrashKey,
     ) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        Box::pin(reading::open_trashed(&self.shared, account, key.id))
+        Box::pin(reading::open_trashed(&self.shared, folder, key.id))
     }
 
-    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, folder: FolderKey, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         Box::pin(async move {
-            let mut pages = trash_pages(self, account);
+            let mut pages = trash_pages(self, folder);
             let mut total = Usage::default();
             while let Some(mut page) = pages.try_next().await? {
                 page.retain(|entry| selection.selects(entry.key.id, entry.times));
@@ -79,7 +79,7 @@ impl Trash for Embedded {
                         .change("purge the trash", octets, move |group| {
                             let mut total = total;
                             for entry in batch {
-                                if group.purge(account, entry.key.id)? {
+                                if group.purge(folder, entry.key.id)? {
                                     total = total.plus(Usage::of_one(entry.message.size));
                                 }
                             }

@@ -2,7 +2,7 @@
 //!
 //! No body is copied. The row of a message moves, and remains an owner of the body.
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed, UnixTime};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed, UnixTime};
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 
 use crate::encoding::Decoder;
@@ -45,7 +45,7 @@ impl TrashTimes {
     }
 }
 
-/// The place of an entry in the trash of an account.
+/// The place of an entry in the trash of a mail folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TrashKey {
     /// The bucket that had the message; the message ID in a store without buckets.
@@ -91,9 +91,9 @@ impl Purge<'_> {
     }
 }
 
-/// The trash of all accounts. Removing an account also removes its trash.
+/// The trash of each mail folder. Removing an account also removes the trash of its folder.
 pub trait Trash: Send + Sync {
-    /// Moves messages of one account into its trash.
+    /// Moves messages of one folder into its trash.
     ///
     /// *Promise*: with the receipt they are never listed again, count for no usage, and are in the
     /// trash, whatever crashes afterwards. It works in a full store. Ids that are not listed are no
@@ -101,7 +101,7 @@ pub trait Trash: Send + Sync {
     /// or in the trash. *Errors*: `Indeterminate`, as a crash. *Cancel*: as a crash.
     fn trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         times: TrashTimes,
         timeout: Timeout,
@@ -114,7 +114,7 @@ pub trait Trash: Send + Sync {
     /// not begun. *Cancel*: harmless.
     fn list_trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         before: Option<TrashKey>,
         limit: usize,
     ) -> StoreFuture<'_, Vec<TrashEntry>>;
@@ -125,7 +125,7 @@ pub trait Trash: Send + Sync {
     /// another node has removed the message permanently at the same time. *Cancel*: harmless.
     fn open_trashed(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         key: TrashKey,
     ) -> StoreFuture<'_, Box<dyn BodyReader>>;
 
@@ -135,7 +135,7 @@ pub trait Trash: Send + Sync {
     /// in a full store. *Retry*: harmless. *Crash*: some may be deleted. *Errors*: as a crash.
     /// Nothing expires unless all data centers answer, since one may know a later date. *Cancel*:
     /// as a crash.
-    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage>;
+    fn purge<'a>(&'a self, folder: FolderKey, selection: Purge<'a>) -> StoreFuture<'a, Usage>;
 }
 
 /// The page that [`trash_pages`] reads next.
@@ -145,10 +145,10 @@ enum NextPage {
     End,
 }
 
-/// The whole trash of an account, page by page.
+/// The whole trash of a mail folder, page by page.
 pub fn trash_pages(
     store: &dyn Trash,
-    account: AccountId,
+    folder: FolderKey,
 ) -> BoxStream<'_, StoreResult<Vec<TrashEntry>>> {
     let read = move |next: NextPage| async move {
         let before = match next {
@@ -157,7 +157,7 @@ pub fn trash_pages(
             NextPage::End => return Ok(None),
         };
 
-        let page = store.list_trash(account, before, PAGE_SIZE).await?;
+        let page = store.list_trash(folder, before, PAGE_SIZE).await?;
         let next = page
             .get(PAGE_SIZE - 1)
             .map_or(NextPage::End, |last| NextPage::Before(last.key));
@@ -169,10 +169,10 @@ pub fn trash_pages(
 /// Number and size of the entries that a purge would delete.
 pub async fn trash_usage(
     store: &dyn Trash,
-    account: AccountId,
+    folder: FolderKey,
     selection: Purge<'_>,
 ) -> StoreResult<Usage> {
-    let mut pages = trash_pages(store, account);
+    let mut pages = trash_pages(store, folder);
     let mut total = Usage::default();
     while let Some(page) = pages.try_next().await? {
         for entry in page {

@@ -1,7 +1,7 @@
 //! The mailboxes of a store that injects faults.
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 use cassmail_store::{BodyReader, Maildrops, MessageWriter, StoreFuture, Timeout};
 
 use super::{FaultyStore, Script, Verb};
@@ -18,22 +18,22 @@ impl Maildrops for FaultyStore {
         })
     }
 
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.run(Verb::List, self.inner.list(account))
+    fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
+        self.run(Verb::List, self.inner.list(folder))
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        let open = self.run(Verb::Open, self.inner.open(account, id));
+    fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        let open = self.run(Verb::Open, self.inner.open(folder, id));
         FaultyReader::wrap(open, &self.script)
     }
 
     fn remove(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
-        let remove = self.inner.remove(account, ids, timeout);
+        let remove = self.inner.remove(folder, ids, timeout);
         self.run(Verb::Remove, remove)
     }
 }

@@ -153,7 +153,7 @@ pub async fn a_removed_account_has_no_messages(fixture: Fixture) {
     let id = fixture.deliver(alice, hello()).await;
     remove_account(&fixture, "alice").await;
     assert!(fixture.list(alice).await.is_empty());
-    let opened = fixture.store().open(alice, id).await;
+    let opened = fixture.store().open(alice.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
@@ -237,7 +237,7 @@ pub async fn an_account_that_was_never_created_has_no_messages(fixture: Fixture)
     let never = AccountId::of(&address("alice@example.org"), 1);
     assert!(fixture.list(never).await.is_empty());
     let id = fixture.mint();
-    let opened = fixture.store().open(never, id).await;
+    let opened = fixture.store().open(never.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
     let store = fixture.store();
     let _ = submit(&*store, id, &[hello()], vec![owner(never)]).await;

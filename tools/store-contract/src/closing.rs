@@ -109,9 +109,9 @@ pub async fn a_closed_store_refuses_the_verbs_of_maildrops(fixture: Fixture) {
     store.close().await.unwrap();
     refused(store.known_times().await);
     refused(store.begin(fixture.mint()).await);
-    refused(store.list(alice).await);
-    refused(store.open(alice, id).await);
-    refused(store.remove(alice, vec![id], STORE_TIMEOUT).await);
+    refused(store.list(alice.inbox()).await);
+    refused(store.open(alice.inbox(), id).await);
+    refused(store.remove(alice.inbox(), vec![id], STORE_TIMEOUT).await);
     if let Some(usage) = store.exact_usage(alice) {
         refused(usage.await);
     }
@@ -270,7 +270,7 @@ pub async fn removed_mail_stays_removed_after_reopening_and_a_crash(mut fixture:
 pub async fn a_store_closes_while_a_reader_is_open(mut fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let id = fixture.deliver(alice, noise(1 << 20, 1)).await;
-    let reader = fixture.store().open(alice, id).await.unwrap();
+    let reader = fixture.store().open(alice.inbox(), id).await.unwrap();
     fixture.store().close().await.unwrap();
     // Whether it can continue is not promised; what it returns is right.
     if let Ok(octets) = drain(reader).await {

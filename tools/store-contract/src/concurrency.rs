@@ -82,7 +82,7 @@ pub async fn messages_listed_during_deliveries_can_be_read(fixture: Fixture) {
                 let stored = submit(&*store, id, &[hello()], vec![owner(alice)]).await;
                 assert_eq!(stored.unwrap(), id);
             } else if let Some(&last) = list(&*store, alice).await.last() {
-                let body = drain(store.open(alice, last).await.unwrap()).await;
+                let body = drain(store.open(alice.inbox(), last).await.unwrap()).await;
                 assert_eq!(body.unwrap(), hello());
             }
         }
@@ -103,7 +103,7 @@ pub async fn deliveries_and_removals_at_once_leave_exactly_the_rest(fixture: Fix
             async move {
                 let stored = submit(&*store, id, &[hello()], vec![owner(alice)]).await;
                 assert_eq!(stored.unwrap(), id);
-                let removed = store.remove(alice, vec![gone], STORE_TIMEOUT).await;
+                let removed = store.remove(alice.inbox(), vec![gone], STORE_TIMEOUT).await;
                 assert_eq!(removed.unwrap().count(), 1);
                 let listed = list(&*store, alice).await;
                 assert!(listed.contains(&id) && !listed.contains(&gone));
@@ -124,10 +124,10 @@ pub async fn during_removals_readers_get_complete_messages_or_missing(fixture: F
             let store = fixture.store();
             async move {
                 if n == 3 {
-                    let removed = store.remove(alice, vec![id], STORE_TIMEOUT).await;
+                    let removed = store.remove(alice.inbox(), vec![id], STORE_TIMEOUT).await;
                     assert_eq!(removed.unwrap().count(), 1);
                 }
-                match store.open(alice, id).await {
+                match store.open(alice.inbox(), id).await {
                     Ok(reader) => Some(drain(reader).await.unwrap()),
                     Err(error) => {
                         assert_eq!(error.kind(), cassmail_store::ErrorKind::Missing);
@@ -176,6 +176,6 @@ pub(crate) async fn deliver_many(
 }
 
 async fn list(store: &dyn Store, account: AccountId) -> Vec<MessageId> {
-    let listed = store.list(account).await.unwrap();
+    let listed = store.list(account.inbox()).await.unwrap();
     listed.into_iter().map(|entry| entry.id).collect()
 }

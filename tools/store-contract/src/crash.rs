@@ -90,7 +90,7 @@ pub async fn a_crash_during_a_removal_leaves_the_rest_complete(mut fixture: Fixt
             ids.push(fixture.deliver_to(owners.clone(), hello()).await);
         }
         let store = fixture.store();
-        let removal = store.remove(alice, ids.clone(), STORE_TIMEOUT);
+        let removal = store.remove(alice.inbox(), ids.clone(), STORE_TIMEOUT);
         let removed = cancelled_after(polls, removal).await;
         drop(store);
         fixture.crash().await;

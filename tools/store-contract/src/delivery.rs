@@ -324,8 +324,8 @@ pub async fn the_size_of_a_surrogate_is_listed_as_it_was_committed(mut fixture: 
                 ..delivery(id, owners.collect())
             };
             commit_as(&fixture, id, &body, delivery).await;
-            let listed = shares[..count].iter();
-            expected.extend(listed.map(|(owner, size)| (owner.account, id, Some(*size))));
+            let listed = accounts.iter().zip(&shares[..count]);
+            expected.extend(listed.map(|(&account, (_, size))| (account, id, Some(*size))));
         }
     }
     assert_surrogates(&fixture, &expected).await;
@@ -377,7 +377,7 @@ pub async fn nothing_is_visible_before_the_commit(fixture: Fixture) {
         writer.write(piece).await.unwrap();
     }
     assert!(fixture.list(alice).await.is_empty());
-    let opened = fixture.store().open(alice, id).await;
+    let opened = fixture.store().open(alice.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
     let delivery = delivery(id, vec![owner(alice)]);
     let stored = writer.commit(delivery, STORE_TIMEOUT).await.unwrap();

@@ -108,7 +108,7 @@ impl Fixture {
     }
 
     pub(crate) async fn list(&self, account: AccountId) -> Vec<MaildropEntry> {
-        self.store().list(account).await.expect("a listing")
+        self.store().list(account.inbox()).await.expect("a listing")
     }
 
     pub(crate) async fn ids(&self, account: AccountId) -> Vec<MessageId> {
@@ -117,14 +117,18 @@ impl Fixture {
     }
 
     pub(crate) async fn read(&self, account: AccountId, id: MessageId) -> Vec<u8> {
-        let body = self.store().open(account, id).await.expect("a reader");
+        let body = self
+            .store()
+            .open(account.inbox(), id)
+            .await
+            .expect("a reader");
         drain(body).await.expect("the whole body")
     }
 
     pub(crate) async fn remove(&self, account: AccountId, ids: &[MessageId]) {
         let removed = self
             .store()
-            .remove(account, ids.to_vec(), STORE_TIMEOUT)
+            .remove(account.inbox(), ids.to_vec(), STORE_TIMEOUT)
             .await;
         assert_eq!(removed.expect("a receipt").count(), ids.len());
     }

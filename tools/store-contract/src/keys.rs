@@ -32,7 +32,7 @@ async fn rotate(fixture: &Fixture, number: Option<u8>) {
 }
 
 async fn try_read(fixture: &Fixture, account: AccountId, id: MessageId) -> StoreResult<Vec<u8>> {
-    drain(fixture.store().open(account, id).await?).await
+    drain(fixture.store().open(account.inbox(), id).await?).await
 }
 
 /// MailEncryption: mail of several keys and in clear lies side by side.

@@ -49,7 +49,7 @@ pub async fn a_view_lists_what_was_committed_before_its_look_up(fixture: Fixture
             ids.push(fixture.deliver(alice, hello()).await);
         }
         let found = store.look_up(alice).await.expect("an answer");
-        let listed = store.list_from(alice, found.expect("an account").view);
+        let listed = store.list_from(alice.inbox(), found.expect("an account").view);
         let listed = listed.await.expect("a listing").into_iter();
         assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), ids);
         fixture.remove(alice, &ids).await;
@@ -73,7 +73,7 @@ pub async fn a_look_up_for_a_delivery_hides_no_mail_from_a_listing(fixture: Fixt
     }
 
     let found = store.look_up_for_delivery(alice).await.expect("an answer");
-    let listed = store.list_from(alice, found.expect("an account").view);
+    let listed = store.list_from(alice.inbox(), found.expect("an account").view);
     let listed = listed.await.expect("a listing").into_iter();
     assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), kept);
 }

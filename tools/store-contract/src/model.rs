@@ -400,7 +400,7 @@ impl History {
             HistoryStep::Repeat { which, same } => self.repeat(which, same).await?,
             HistoryStep::Remove { who, which } => {
                 let account = self.last_account(who).await?;
-                let listed = self.model.list(account).await.expect("a model");
+                let listed = self.model.list(account.inbox()).await.expect("a model");
                 let chosen = listed.iter().enumerate();
                 let chosen = chosen.filter(|(at, _)| which >> (at % 32) & 1 == 1);
                 Verb::Remove(account, chosen.map(|(_, entry)| entry.id).collect())
@@ -459,7 +459,7 @@ impl History {
         let mut owners: Vec<Owner> = Vec::new();
         for who in (0..NAME_COUNT).filter(|who| to >> who & 1 == 1) {
             if let Some(account) = self.last_account(who).await
-                && owners.iter().all(|owner| owner.account != account)
+                && owners.iter().all(|owner| owner.folder != account.inbox())
             {
                 owners.push(if named {
                     owner_named(account, &name(who))
@@ -479,7 +479,7 @@ impl History {
         let sent = which.get(&self.sent);
         let mut is_there = self.model.open_queued(sent.id).await.is_ok();
         for account in self.accounts().await {
-            let listed = self.model.list(account).await.expect("a model");
+            let listed = self.model.list(account.inbox()).await.expect("a model");
             is_there |= listed.iter().any(|entry| entry.id == sent.id);
         }
         let body = if same {
@@ -547,7 +547,10 @@ async fn ask(store: &dyn Store, verb: Verb) -> Result<(), ErrorKind> {
         Verb::PutDomain(entry) => store.put_record(&entry).await,
         Verb::RemoveDomain(name) => store.remove_record::<DomainEntry>(&name).await,
         Verb::Deliver(id, body, to) => submit_as(store, id, &[body], to).await.map(drop),
-        Verb::Remove(account, ids) => store.remove(account, ids, STORE_TIMEOUT).await.map(drop),
+        Verb::Remove(account, ids) => store
+            .remove(account.inbox(), ids, STORE_TIMEOUT)
+            .await
+            .map(drop),
         Verb::DropWriter(id, body) => match store.begin(id).await {
             Ok(mut writer) => writer.write(body).await,
             Err(error) => Err(error),
@@ -606,11 +609,14 @@ impl StoreContents {
 }
 
 async fn maildrop(store: &dyn Store, account: AccountId) -> Vec<(MaildropEntry, u64)> {
-    let listed = store.list(account).await.expect("a listing");
+    let listed = store.list(account.inbox()).await.expect("a listing");
     assert_usage(store, account, &listed).await;
     let mut read = Vec::with_capacity(listed.len());
     for entry in listed {
-        let body = store.open(account, entry.id).await.expect("a reader");
+        let body = store
+            .open(account.inbox(), entry.id)
+            .await
+            .expect("a reader");
         let octets = drain(body).await.expect("a whole body");
         let length = u64::try_from(octets.len()).expect("fits");
         assert_eq!(entry.size, length, "the size that is listed");

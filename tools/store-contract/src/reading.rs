@@ -12,7 +12,7 @@ use crate::samples::{assert_same_octets, hello, noise, owner, text};
 pub async fn opening_a_message_that_does_not_exist_is_missing(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     fixture.deliver(alice, hello()).await;
-    let opened = fixture.store().open(alice, fixture.mint()).await;
+    let opened = fixture.store().open(alice.inbox(), fixture.mint()).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
@@ -21,7 +21,7 @@ pub async fn opening_a_message_of_another_account_is_missing(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let bob = fixture.account("bob").await;
     let id = fixture.deliver(alice, hello()).await;
-    let opened = fixture.store().open(bob, id).await;
+    let opened = fixture.store().open(bob.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
@@ -32,7 +32,7 @@ pub async fn opening_a_removed_message_is_missing(fixture: Fixture) {
     let owners = vec![owner(alice), owner(bob)];
     let id = fixture.deliver_to(owners, hello()).await;
     fixture.remove(alice, &[id]).await;
-    let opened = fixture.store().open(alice, id).await;
+    let opened = fixture.store().open(alice.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
@@ -41,7 +41,7 @@ pub async fn pieces_are_at_most_256_kib(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for body in [text(2 << 20), noise(2 << 20, 1)] {
         let id = fixture.deliver(alice, body.clone()).await;
-        let mut reader = fixture.store().open(alice, id).await.unwrap();
+        let mut reader = fixture.store().open(alice.inbox(), id).await.unwrap();
         let mut octets = 0;
         while let Some(piece) = reader.next().await.unwrap() {
             assert!(piece.len() <= 256 * 1024, "{}", piece.len());
@@ -56,7 +56,7 @@ pub async fn a_reader_returns_none_at_the_end_and_after_it(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     for size in [0, 100, 300_000] {
         let id = fixture.deliver(alice, text(size)).await;
-        let mut reader = fixture.store().open(alice, id).await.unwrap();
+        let mut reader = fixture.store().open(alice.inbox(), id).await.unwrap();
         while reader.next().await.unwrap().is_some() {}
         assert_eq!(reader.next().await.unwrap(), None);
     }
@@ -67,8 +67,8 @@ pub async fn an_open_reader_continues_after_the_message_is_removed(fixture: Fixt
     let alice = fixture.account("alice").await;
     for body in [hello(), noise(3 << 20, 1)] {
         let id = fixture.deliver(alice, body.clone()).await;
-        let unread = fixture.store().open(alice, id).await.unwrap();
-        let mut begun = fixture.store().open(alice, id).await.unwrap();
+        let unread = fixture.store().open(alice.inbox(), id).await.unwrap();
+        let mut begun = fixture.store().open(alice.inbox(), id).await.unwrap();
         let first = begun.next().await.unwrap().expect("a piece");
         fixture.remove(alice, &[id]).await;
         let rest = drain(begun).await.unwrap();
@@ -82,7 +82,7 @@ pub async fn an_open_reader_continues_after_the_account_is_removed(fixture: Fixt
     let alice = fixture.account("alice").await;
     let body = noise(1 << 20, 1);
     let id = fixture.deliver(alice, body.clone()).await;
-    let reader = fixture.store().open(alice, id).await.unwrap();
+    let reader = fixture.store().open(alice.inbox(), id).await.unwrap();
     remove_account(&fixture, "alice").await;
     assert_same_octets(&drain(reader).await.unwrap(), &body);
 }
@@ -94,7 +94,7 @@ pub async fn many_readers_of_one_message_at_once_all_get_it(fixture: Fixture) {
     let id = fixture.deliver(alice, body.clone()).await;
     let readers = (0..16).map(|_| {
         let store = fixture.store();
-        async move { drain(store.open(alice, id).await?).await }
+        async move { drain(store.open(alice.inbox(), id).await?).await }
     });
     for read in together(readers).await {
         assert_same_octets(&read.unwrap(), &body);
@@ -106,7 +106,7 @@ pub async fn a_slow_reader_is_not_disturbed_by_deliveries(fixture: Fixture) {
     let alice = fixture.account("alice").await;
     let body = noise(1 << 20, 1);
     let id = fixture.deliver(alice, body.clone()).await;
-    let mut reader = fixture.store().open(alice, id).await.unwrap();
+    let mut reader = fixture.store().open(alice.inbox(), id).await.unwrap();
     let mut found = Vec::new();
     while let Some(piece) = reader.next().await.unwrap() {
         found.extend_from_slice(&piece);
@@ -122,8 +122,8 @@ pub async fn cancelled_reading_is_harmless(fixture: Fixture) {
     let id = fixture.deliver(alice, noise(1 << 20, 1)).await;
     for polls in 0..4 {
         let store = fixture.store();
-        let _ = cancelled_after(polls, store.list(alice)).await;
-        let reader = cancelled_after(polls, store.open(alice, id)).await;
+        let _ = cancelled_after(polls, store.list(alice.inbox())).await;
+        let reader = cancelled_after(polls, store.open(alice.inbox(), id)).await;
         if let Some(Ok(mut reader)) = reader {
             let _ = cancelled_after(polls, reader.next()).await;
         }
@@ -170,7 +170,7 @@ async fn read_into(
 ) -> Result<(), ErrorKind> {
     let store = fixture.store();
     let mut reader = store
-        .open(account, id)
+        .open(account.inbox(), id)
         .await
         .map_err(|error| error.kind())?;
     while let Some(piece) = reader.next().await.map_err(|error| error.kind())? {

@@ -13,7 +13,7 @@ pub async fn a_removed_message_is_neither_listed_nor_readable(fixture: Fixture) 
     let id = fixture.deliver(alice, hello()).await;
     fixture.remove(alice, &[id]).await;
     assert!(fixture.list(alice).await.is_empty());
-    let opened = fixture.store().open(alice, id).await;
+    let opened = fixture.store().open(alice.inbox(), id).await;
     assert_eq!(kind(opened), ErrorKind::Missing);
 }
 
@@ -24,7 +24,7 @@ pub async fn the_receipt_has_the_number_of_requested_removals(fixture: Fixture) 
     ids.push(fixture.mint());
     let removed = fixture
         .store()
-        .remove(alice, ids, STORE_TIMEOUT)
+        .remove(alice.inbox(), ids, STORE_TIMEOUT)
         .await
         .unwrap();
     assert_eq!(removed.count(), 4);
@@ -142,7 +142,7 @@ pub async fn two_removers_at_once_both_get_a_receipt(fixture: Fixture) {
     ids.push(fixture.deliver_to(shared, hello()).await);
     let removers = (0..2).map(|_| {
         let (store, ids) = (fixture.store(), ids.clone());
-        async move { store.remove(alice, ids, STORE_TIMEOUT).await }
+        async move { store.remove(alice.inbox(), ids, STORE_TIMEOUT).await }
     });
     for removed in together(removers).await {
         assert_eq!(removed.unwrap().count(), 51);
@@ -158,7 +158,7 @@ pub async fn all_owners_may_remove_at_once(fixture: Fixture) {
     let id = fixture.deliver_to(owners.collect(), hello()).await;
     let removers = accounts.iter().map(|&account| {
         let store = fixture.store();
-        async move { store.remove(account, vec![id], STORE_TIMEOUT).await }
+        async move { store.remove(account.inbox(), vec![id], STORE_TIMEOUT).await }
     });
     for removed in together(removers).await {
         assert_eq!(removed.unwrap().count(), 1);
@@ -175,7 +175,7 @@ pub async fn a_cancelled_removal_can_be_repeated(fixture: Fixture) {
     for polls in 0..8 {
         let ids = delivered(&fixture, alice, 3).await;
         let store = fixture.store();
-        let removal = store.remove(alice, ids.clone(), STORE_TIMEOUT);
+        let removal = store.remove(alice.inbox(), ids.clone(), STORE_TIMEOUT);
         let _ = cancelled_after(polls, removal).await;
         for id in fixture.ids(alice).await {
             assert!(id == kept || ids.contains(&id));

@@ -72,7 +72,7 @@ pub(crate) fn address(text: &str) -> Address {
 /// An owner of an imported message.
 pub(crate) fn owner(account: AccountId) -> Owner {
     Owner {
-        account,
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     }

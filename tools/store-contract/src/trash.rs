@@ -24,23 +24,29 @@ impl Fixture {
     async fn trash(&self, account: AccountId, ids: &[MessageId], day: u64) {
         let receipt = self
             .store()
-            .trash(account, ids.to_vec(), times(day), STORE_TIMEOUT)
+            .trash(account.inbox(), ids.to_vec(), times(day), STORE_TIMEOUT)
             .await
             .unwrap();
         assert_eq!(receipt.count(), ids.len());
     }
 
     async fn trashed(&self, account: AccountId) -> Vec<TrashEntry> {
-        self.store().list_trash(account, None, 1000).await.unwrap()
+        self.store()
+            .list_trash(account.inbox(), None, 1000)
+            .await
+            .unwrap()
     }
 
     async fn read_trashed(&self, account: AccountId, entry: &TrashEntry) -> Vec<u8> {
-        let body = self.store().open_trashed(account, entry.key).await;
+        let body = self.store().open_trashed(account.inbox(), entry.key).await;
         drain(body.unwrap()).await.unwrap()
     }
 
     async fn purge(&self, account: AccountId, selection: Purge<'_>) -> Usage {
-        self.store().purge(account, selection).await.unwrap()
+        self.store()
+            .purge(account.inbox(), selection)
+            .await
+            .unwrap()
     }
 }
 
@@ -79,7 +85,7 @@ pub async fn after_an_interruption_a_message_is_listed_or_in_the_trash(mut fixtu
     for polls in 0..5 {
         let id = fixture.deliver(alice, hello()).await;
         let store = fixture.store();
-        let removal = store.trash(alice, vec![id], times(0), STORE_TIMEOUT);
+        let removal = store.trash(alice.inbox(), vec![id], times(0), STORE_TIMEOUT);
         let _ = cancelled_after(polls, removal).await;
     }
     fixture.reopen().await;
@@ -101,7 +107,11 @@ pub async fn pages_of_the_trash_have_each_entry_once(fixture: Fixture) {
 
     let mut before = None;
     for expected in ids.chunks(3) {
-        let page = fixture.store().list_trash(alice, before, 3).await.unwrap();
+        let page = fixture
+            .store()
+            .list_trash(alice.inbox(), before, 3)
+            .await
+            .unwrap();
         assert!(page.iter().map(|entry| &entry.key.id).eq(expected));
         before = page.last().map(|entry| entry.key);
     }
@@ -130,7 +140,10 @@ pub async fn a_purge_deletes_only_what_it_selects_and_for_good(mut fixture: Fixt
 
     fixture.crash().await;
     assert_eq!(fixture.trashed(alice).await, entries[..1]);
-    let result = fixture.store().open_trashed(alice, entries[1].key).await;
+    let result = fixture
+        .store()
+        .open_trashed(alice.inbox(), entries[1].key)
+        .await;
     assert_eq!(kind(result), ErrorKind::Missing);
 }
 
@@ -152,7 +165,10 @@ pub async fn each_owner_of_a_message_has_a_trash_of_their_own(mut fixture: Fixtu
     fixture.reopen().await;
     let entry = fixture.trashed(owners[1]).await.remove(0);
     assert_same_octets(&fixture.read_trashed(owners[1], &entry).await, &body);
-    let result = fixture.store().open_trashed(owners[2], entry.key).await;
+    let result = fixture
+        .store()
+        .open_trashed(owners[2].inbox(), entry.key)
+        .await;
     assert_eq!(kind(result), ErrorKind::Missing);
 }
 

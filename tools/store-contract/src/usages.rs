@@ -89,7 +89,9 @@ pub async fn the_exact_usage_has_all_changes_made_at_once(fixture: Fixture) {
             if let Some(usage) = store.exact_usage(alice) {
                 usage.await.expect("the usage");
             }
-            let removed = store.remove(alice, vec![first], STORE_TIMEOUT).await;
+            let removed = store
+                .remove(alice.inbox(), vec![first], STORE_TIMEOUT)
+                .await;
             assert_eq!(removed.expect("a receipt").count(), 1);
         }
     });

@@ -27,7 +27,7 @@ pub(crate) async fn deliver_as(api: &TestApi, id: MessageId, at: UnixTime, body:
     let mut writer = api.store.begin(id).await.unwrap();
     writer.write(body.to_owned().into()).await.unwrap();
     let owner = Owner {
-        account,
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     };

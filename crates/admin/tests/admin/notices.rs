@@ -111,8 +111,8 @@ impl Site {
         };
 
         let mut texts = Vec::new();
-        for message in store.list(account).await.unwrap() {
-            let mut body = store.open(account, message.id).await.unwrap();
+        for message in store.list(account.inbox()).await.unwrap() {
+            let mut body = store.open(account.inbox(), message.id).await.unwrap();
             let mut text = Vec::new();
             while let Some(piece) = body.next().await.unwrap() {
                 text.extend_from_slice(&piece);
@@ -121,7 +121,7 @@ impl Site {
 
             let timeout = cassmail_store::Timeout(Duration::from_secs(1));
             let _ = store
-                .remove(account, vec![message.id], timeout)
+                .remove(account.inbox(), vec![message.id], timeout)
                 .await
                 .unwrap();
         }

@@ -31,7 +31,7 @@ async fn with_many_accounts(api: TestApi) -> TestApi {
         let address = format!("user{number}@here.example").parse().unwrap();
         let new = NewAccount::new(address, Credentials::of_hash("$argon2id$"), at);
         owners.push(Owner {
-            account: api.store.create_account(new).await.unwrap(),
+            folder: api.store.create_account(new).await.unwrap().inbox(),
             recipient: None,
             uidl: None,
         });

@@ -57,7 +57,7 @@ async fn put(store: &Embedded, minter: &IdMinter, time: UnixTime) {
         surrogate_size: None,
         remote: None,
         owners: vec![Owner {
-            account,
+            folder: account.inbox(),
             recipient: None,
             uidl: None,
         }],

@@ -159,7 +159,7 @@ async fn fill(server: &ServerFolder) {
                     surrogate_size: None,
                     remote: None,
                     owners: vec![Owner {
-                        account: bob,
+                        folder: bob.inbox(),
                         recipient: None,
                         uidl: None,
                     }],

@@ -57,7 +57,7 @@ impl Node {
         let Some(AddressEntry::Account { id, .. }) = entry else {
             panic!("bob is an account");
         };
-        Usage::of(&self.store.list(id).await.expect("a listing"))
+        Usage::of(&self.store.list(id.inbox()).await.expect("a listing"))
     }
 
     /// A further node on the same keyspace.

@@ -164,7 +164,7 @@ async fn an_address_of_another_account_in_the_target_is_reported_and_kept() {
     assert_eq!(faults, expected);
     let entry = target.resolve(alice.clone()).await.expect("a read");
     assert!(matches!(entry, Some(AddressEntry::Alias { .. })));
-    assert_eq!(target.list(bob).await.expect("a listing"), []);
+    assert_eq!(target.list(bob.inbox()).await.expect("a listing"), []);
     let found = target.get_record::<DomainEntry>(&here.name).await;
     assert_eq!(found.expect("a read"), Some(here));
     let gone = [alice, bob_at];
@@ -194,7 +194,7 @@ async fn damaged_mail_is_reported_and_all_other_mail_is_copied() {
         *what == MessageFault::DamagedAtSource
     });
     assert_eq!(u64::try_from(damaged.count()).expect("few"), MESSAGE_COUNT);
-    assert_eq!(target.list(zoe).await.expect("a listing").len(), 1);
+    assert_eq!(target.list(zoe.inbox()).await.expect("a listing").len(), 1);
 }
 
 #[tokio::test]

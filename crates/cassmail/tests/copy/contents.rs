@@ -100,7 +100,7 @@ impl StoreContents {
 
 async fn mail_of(store: &dyn Store, account: AccountId) -> Vec<Mail> {
     let mut mail = Vec::new();
-    for entry in store.list(account).await.expect("a listing") {
+    for entry in store.list(account.inbox()).await.expect("a listing") {
         let octets = read(store, account, entry.id).await;
         mail.push(Mail {
             uidl: entry.uidl().to_string(),
@@ -113,7 +113,7 @@ async fn mail_of(store: &dyn Store, account: AccountId) -> Vec<Mail> {
 }
 
 pub(crate) async fn read(store: &dyn Store, account: AccountId, id: MessageId) -> Vec<u8> {
-    let mut body = store.open(account, id).await.expect("a reader");
+    let mut body = store.open(account.inbox(), id).await.expect("a reader");
     let mut octets = Vec::new();
     while let Some(piece) = body.next().await.expect("a piece") {
         octets.extend_from_slice(&piece);
@@ -127,7 +127,7 @@ pub(crate) async fn ids(store: &dyn Store) -> Vec<(AccountId, MessageId)> {
     let records = store.records(None, 10_000).await;
     for (_, entry) in records.expect("the records") {
         if let AddressEntry::Account { id, .. } = entry {
-            let listed = store.list(id).await.expect("a listing");
+            let listed = store.list(id.inbox()).await.expect("a listing");
             ids.extend(listed.into_iter().map(|entry| (id, entry.id)));
         }
     }

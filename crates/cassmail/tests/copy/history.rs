@@ -89,13 +89,13 @@ impl History {
             9 => store.remove_record::<DomainEntry>(&domain.name).await,
             10..13 => {
                 let oldest = store
-                    .list(id)
+                    .list(id.inbox())
                     .await?
                     .into_iter()
                     .take(1)
                     .map(|message| message.id);
                 store
-                    .remove(id, oldest.collect(), STORE_TIMEOUT)
+                    .remove(id.inbox(), oldest.collect(), STORE_TIMEOUT)
                     .await
                     .map(drop)
             }

@@ -72,7 +72,9 @@ pub(crate) async fn fill_store(store: &dyn Store) {
     }
     let removed = mint();
     deliver(store, removed, text(7), vec![whole(alice, None)]).await;
-    let done = store.remove(alice, vec![removed], STORE_TIMEOUT).await;
+    let done = store
+        .remove(alice.inbox(), vec![removed], STORE_TIMEOUT)
+        .await;
     assert_eq!(done.expect("a receipt").count(), 1);
     deliver(
         store,
@@ -184,7 +186,7 @@ pub(crate) async fn deliver(store: &dyn Store, id: MessageId, body: Bytes, owner
 
 pub(crate) fn named(account: AccountId, recipient: &str) -> Owner {
     Owner {
-        account,
+        folder: account.inbox(),
         recipient: Some(address(recipient)),
         uidl: None,
     }
@@ -192,7 +194,7 @@ pub(crate) fn named(account: AccountId, recipient: &str) -> Owner {
 
 pub(crate) fn whole(account: AccountId, uidl: Option<&str>) -> Owner {
     Owner {
-        account,
+        folder: account.inbox(),
         recipient: None,
         uidl: uidl.map(|uidl| uidl.parse().expect("a unique id")),
     }

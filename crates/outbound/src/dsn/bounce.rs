@@ -101,7 +101,7 @@ impl Outbound {
         let origin = format!("undeliverable {} {named}", entry.id.message);
         let id = MessageId::of_origin(entry.due, &[origin.as_bytes()]);
         let owner = |receiver: &Receiver| Owner {
-            account: receiver.account,
+            folder: receiver.account.inbox(),
             recipient: alias.clone(),
             uidl: None,
         };

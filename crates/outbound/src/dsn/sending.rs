@@ -303,8 +303,8 @@ pub fn dsn_for_accounts(
 ) -> (Bytes, Delivery) {
     let body = LineFolder::fold(dsn.compose().into());
     let surrogate_size = dsn.is_international().then(|| surrogate_size(&body));
-    let owner = |&account| Owner {
-        account,
+    let owner = |account: &AccountId| Owner {
+        folder: account.inbox(),
         recipient: Some(dsn.sender.clone()),
         uidl: None,
     };

@@ -35,7 +35,8 @@ pub(super) async fn resolve(
         .list_stored(account, limits)
         .await?;
 
-    let header = |entry| stored_header(store, account, entry);
+    let folder = listing.folder();
+    let header = |entry| stored_header(store, folder, entry);
     let mut listed: HashMap<ImportDigest, &MaildropEntry> = HashMap::new();
     let (mut hidden, mut shared) = (Vec::new(), BTreeSet::new());
     for entry in listing.entries() {

@@ -53,7 +53,8 @@ impl Importer {
         let before = self.administration.quota(address).await?.quota_usage;
         let store = &*self.administration.store;
 
-        let mut pages = trash_pages(store, account);
+        let inbox = account.inbox();
+        let mut pages = trash_pages(store, inbox);
         let mut entries = Vec::new();
         let mut missing_ids = selection.ids.clone();
         while let Some(mut page) = pages.try_next().await? {
@@ -70,7 +71,7 @@ impl Importer {
             .into_iter()
             .map(|entry| (entry.key, entry.message))
             .unzip();
-        let open = |index: usize| store.open_trashed(account, keys[index]);
+        let open = |index: usize| store.open_trashed(inbox, keys[index]);
         let request = RestoreRequest {
             again: true,
             is_dry_run: selection.is_dry_run,

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use cassmail_formats::Digester;
-use cassmail_mail::{AccountId, MaildropEntry};
+use cassmail_mail::{AccountId, FolderKey, MaildropEntry};
 use cassmail_store::sets::{ImportDigest, ImportOrigin, ImportedMessages};
 use cassmail_store::{ErrorKind, Store, StoreResult};
 
@@ -90,7 +90,7 @@ impl<'a> Inventory<'a> {
     pub(super) async fn header(&self, message: ImportDigest) -> StoreResult<Option<u32>> {
         let recorded = self.origins_of(message).iter().find_map(|one| one.header);
         match (recorded, self.entry(message)) {
-            (None, Some(entry)) => stored_header(self.store, self.account, entry).await,
+            (None, Some(entry)) => stored_header(self.store, self.account.inbox(), entry).await,
             _ => Ok(recorded),
         }
     }
@@ -99,11 +99,11 @@ impl<'a> Inventory<'a> {
 /// The digest of the header of a listed message; none if it was removed meanwhile, or is damaged.
 pub(super) async fn stored_header(
     store: &dyn Store,
-    account: AccountId,
+    folder: FolderKey,
     entry: &MaildropEntry,
 ) -> StoreResult<Option<u32>> {
     let read: StoreResult<u32> = async {
-        let mut body = store.open(account, entry.id).await?;
+        let mut body = store.open(folder, entry.id).await?;
         let mut digester = Box::<Digester>::default();
         while !digester.has_header()
             && let Some(piece) = body.next().await?

@@ -200,13 +200,13 @@ impl Importer {
         if target.may_lose(received_at, now) {
             self.spare(address, received_at).await?;
         }
-        let (account, id) = (target.account, target.message_id(received_at, &unique_id));
+        let id = target.message_id(received_at, &unique_id);
         let mut writer = self.administration.store.begin(id).await?;
         writer.lower_priority();
         Ok(ImportWriter::new(
             writer,
             address,
-            account,
+            target.account.inbox(),
             unique_id,
             received_at,
         ))
@@ -313,7 +313,7 @@ impl Importer {
         origins.retain(|origin| origin.is_inbox && origin.header.is_none());
         for origin in &mut origins {
             if let Some(entry) = counters.get(&origin.message) {
-                origin.header = stored_header(store, account, entry).await?;
+                origin.header = stored_header(store, account.inbox(), entry).await?;
             }
         }
         origins.retain(|origin| origin.header.is_some());

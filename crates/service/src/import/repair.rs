@@ -25,7 +25,7 @@ impl Importer {
         account: AccountId,
         entry: &MaildropEntry,
     ) -> AdminResult<bool> {
-        let open = self.administration.store.open(account, entry.id);
+        let open = self.administration.store.open(account.inbox(), entry.id);
         let Err(error) = read_to_end(open).await else {
             return Ok(false);
         };
@@ -49,7 +49,7 @@ impl Importer {
         if replaced.is_empty() {
             return Ok(());
         }
-        let entries = self.administration.store.list(account).await?;
+        let entries = self.administration.store.list(account.inbox()).await?;
 
         let mut ids = Vec::new();
         for damaged in replaced {

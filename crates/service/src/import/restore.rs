@@ -90,10 +90,11 @@ impl Importer {
         request: &RestoreRequest,
     ) -> AdminResult<Vec<BackupMessage>> {
         let account = self.account_in(backup, address, request).await?;
-        let mut saved = list_backup(backup, account).await?;
+        let inbox = account.inbox();
+        let mut saved = list_backup(backup, account, inbox).await?;
         let mut trashed = HashMap::new();
         if request.with_trash {
-            for entry in trash_pages(backup, account).try_concat().await? {
+            for entry in trash_pages(backup, inbox).try_concat().await? {
                 trashed.insert(entry.key.id, entry.key);
                 saved.push(entry.message);
             }
@@ -101,8 +102,8 @@ impl Importer {
         }
         let saved = selected(saved, &request.ids)?;
         let open = |place: usize| match trashed.get(&saved[place].id) {
-            Some(&key) => backup.open_trashed(account, key),
-            None => backup.open(account, saved[place].id),
+            Some(&key) => backup.open_trashed(inbox, key),
+            None => backup.open(inbox, saved[place].id),
         };
         let outcomes = self
             .restore_from(address, backup, &saved, &open, request)

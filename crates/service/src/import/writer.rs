@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, Delivery, Owner, ReversePath, Uidl, UnixTime};
+use cassmail_mail::{Address, Delivery, FolderKey, Owner, ReversePath, Uidl, UnixTime};
 use cassmail_store::copy::return_path;
 use cassmail_store::{ErrorKind, MessageWriter, Timeout};
 
@@ -28,7 +28,7 @@ impl ImportWriter {
     pub(super) fn new(
         writer: Box<dyn MessageWriter>,
         address: &Address,
-        account: AccountId,
+        folder: FolderKey,
         unique_id: Uidl,
         received_at: UnixTime,
     ) -> Self {
@@ -36,7 +36,7 @@ impl ImportWriter {
             writer,
             address: address.clone(),
             owner: Owner {
-                account,
+                folder,
                 recipient: None,
                 uidl: Some(unique_id),
             },

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Domain, MaildropEntry, MessageId, Moment, Removed};
+use cassmail_mail::{AccountId, Domain, FolderKey, MaildropEntry, MessageId, Moment, Removed};
 use cassmail_store::{MailboxCount, MailboxView, Store, StoreResult, Timeout};
 use cassmail_telemetry::Outcome;
 use futures_util::future::ready;
@@ -27,7 +27,8 @@ const RETURNED_REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 /// At most this many copies of a message that was not accepted are removed at once.
 const MAX_CONCURRENT_REMOVALS: usize = 32;
 
-/// Lists the mailboxes of a store.
+/// Lists the mailboxes of a store. A listing is that of the INBOX: it counts as the usage of the
+/// whole account, and is compared with the records of its imports.
 #[derive(Clone)]
 pub(crate) struct Mailboxes {
     pub(super) store: Arc<dyn Store>,
@@ -38,6 +39,7 @@ pub(crate) struct Mailboxes {
 pub(crate) struct Listing {
     mailboxes: Mailboxes,
     account: AccountId,
+    folder: FolderKey,
     entries: Vec<MaildropEntry>,
     imports: ListedImports,
     /// None if the quota needs no correction: there are no limits, or the store knows the usage.
@@ -79,9 +81,10 @@ impl Mailboxes {
         account: AccountId,
         limits: QuotaLimits,
     ) -> StoreResult<Listing> {
+        let inbox = account.inbox();
         let basis = self.quotas.before_listing(account);
-        let entries = self.store.list(account).await?;
-        Ok(self.count(account, limits, basis, entries))
+        let entries = self.store.list(inbox).await?;
+        Ok(self.count(account, inbox, limits, basis, entries))
     }
 
     /// Lists a mailbox as people see it: with each imported message once, and without those that
@@ -94,19 +97,22 @@ impl Mailboxes {
         trash: &TrashPolicy,
         login_reads: LoginReads,
     ) -> StoreResult<Listing> {
+        let inbox = account.inbox();
         let basis = self.quotas.before_listing(account);
-        let entries = visible_entries(&*self.store, account, login_reads.view, Some(trash)).await?;
+        let entries =
+            visible_entries(&*self.store, account, inbox, login_reads.view, Some(trash)).await?;
 
         if let Some(count) = login_reads.count {
             self.quotas.observe(account, limits, count);
         }
-        Ok(self.count(account, limits, basis, entries))
+        Ok(self.count(account, inbox, limits, basis, entries))
     }
 
     /// Gives the entries to the quota as the count of the mailbox, and makes them a listing.
     fn count(
         &self,
         account: AccountId,
+        folder: FolderKey,
         limits: QuotaLimits,
         basis: CountBasis,
         entries: Vec<MaildropEntry>,
@@ -114,6 +120,7 @@ impl Mailboxes {
         Listing {
             mailboxes: self.clone(),
             account,
+            folder,
             imports: ListedImports::of(account, &entries),
             sizes: self.quotas.listed(account, limits, basis, &entries),
             entries,
@@ -122,6 +129,11 @@ impl Mailboxes {
 }
 
 impl Listing {
+    /// The mail folder that was listed.
+    pub(crate) fn folder(&self) -> FolderKey {
+        self.folder
+    }
+
     /// The messages as they were listed, in the order of their IDs. Removals do not change them.
     pub(crate) fn entries(&self) -> &[MaildropEntry] {
         &self.entries
@@ -172,7 +184,7 @@ impl Listing {
             Removal::Withdrawal => {}
         }
 
-        remove_from_store(store, self.account, ids.to_vec(), removal, timeout).await
+        remove_from_store(store, self.folder, ids.to_vec(), removal, timeout).await
     }
 }
 
@@ -180,21 +192,22 @@ impl Listing {
 pub(crate) async fn list_backup(
     backup: &dyn Store,
     account: AccountId,
+    folder: FolderKey,
 ) -> StoreResult<Vec<MaildropEntry>> {
-    visible_entries(backup, account, MailboxView::default(), None).await
+    visible_entries(backup, account, folder, MailboxView::default(), None).await
 }
 
 /// Removes the stored copies of a message that was not accepted. That needs no listing: they are
 /// not imported, and the delivery settles their quota. A failure can only lead to a second copy.
 pub(crate) async fn remove_unaccepted(
     store: &dyn Store,
-    stored: Vec<(MessageId, Vec<AccountId>)>,
+    stored: Vec<(MessageId, Vec<FolderKey>)>,
     timeout: Timeout,
 ) {
     let mut removals = Vec::new();
     for (id, owners) in stored {
-        for account in owners {
-            removals.push(async move { store.remove(account, vec![id], timeout).await });
+        for folder in owners {
+            removals.push(async move { store.remove(folder, vec![id], timeout).await });
         }
     }
 
@@ -207,10 +220,11 @@ pub(crate) async fn remove_unaccepted(
 async fn visible_entries(
     store: &dyn Store,
     account: AccountId,
+    folder: FolderKey,
     view: MailboxView,
     trash: Option<&TrashPolicy>,
 ) -> StoreResult<Vec<MaildropEntry>> {
-    let mut entries = store.list_from(account, view).await?;
+    let mut entries = store.list_from(folder, view).await?;
     if !entries.iter().any(|entry| entry.is_imported(account)) {
         return Ok(entries);
     }
@@ -218,7 +232,7 @@ async fn visible_entries(
     let returned = take_returned(store, account, &mut entries).await?;
     if !returned.is_empty() {
         // Their owner may be removing them right now. If this fails, the next listing tries again.
-        let _ = remove_returned(store, account, returned, trash).await;
+        let _ = remove_returned(store, account, folder, returned, trash).await;
     }
 
     hide_second_copies(&mut entries);
@@ -229,6 +243,7 @@ async fn visible_entries(
 async fn remove_returned(
     store: &dyn Store,
     account: AccountId,
+    folder: FolderKey,
     ids: Vec<MessageId>,
     trash: Option<&TrashPolicy>,
 ) -> StoreResult<Removed> {
@@ -240,12 +255,12 @@ async fn remove_returned(
         },
         None => Removal::Permanent,
     };
-    remove_from_store(store, account, ids, removal, RETURNED_REMOVAL_TIMEOUT).await
+    remove_from_store(store, folder, ids, removal, RETURNED_REMOVAL_TIMEOUT).await
 }
 
 async fn remove_from_store(
     store: &dyn Store,
-    account: AccountId,
+    folder: FolderKey,
     ids: Vec<MessageId>,
     removal: Removal<'_>,
     timeout: Timeout,
@@ -256,7 +271,7 @@ async fn remove_from_store(
     };
 
     match trash_times {
-        Some(times) => store.trash(account, ids, times, timeout).await,
-        None => store.remove(account, ids, timeout).await,
+        Some(times) => store.trash(folder, ids, times, timeout).await,
+        None => store.remove(folder, ids, timeout).await,
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Clock, MessageId, Moment, Removed, Secret};
+use cassmail_mail::{Clock, FolderKey, MessageId, Moment, Removed, Secret};
 use cassmail_store::{BodyReader, ListingPin, MailboxView, StoreError, StoreResult, Timeout};
 use cassmail_wire::Peer;
 use cassmail_wire::sasl::{LoginAttempt, LoginRefusal, LoginSuccess, Proof};
@@ -47,6 +47,8 @@ pub(crate) struct MailboxParts {
 pub(crate) struct MailboxSession {
     parts: Arc<MailboxParts>,
     user: LoggedIn,
+    /// The mail folder whose messages the session reads.
+    inbox: FolderKey,
     login_begun_at: Moment,
     /// The account's own password, until it is used to fetch mail from an old server.
     password: Option<Secret>,
@@ -78,6 +80,7 @@ impl MailboxSession {
         let may_go_to_old_server = user.app_password.is_none() && !user.uses_ldap;
         let session = Self {
             parts: Arc::clone(parts),
+            inbox: user.id.inbox(),
             user,
             login_begun_at,
             password: password.filter(|_| may_go_to_old_server),
@@ -112,7 +115,7 @@ impl MailboxSession {
         };
 
         let mailboxes = &self.parts.mailboxes;
-        self.listing_pin = mailboxes.store.pin_listing(account);
+        self.listing_pin = mailboxes.store.pin_listing(self.inbox);
         mailboxes
             .list_visible(account, limits, &self.parts.trash, login_reads)
             .await
@@ -121,7 +124,7 @@ impl MailboxSession {
 
     /// Opens a message as it is stored.
     pub(crate) async fn open_body(&self, id: MessageId) -> StoreResult<Box<dyn BodyReader>> {
-        self.parts.mailboxes.store.open(self.user.id, id).await
+        self.parts.mailboxes.store.open(self.inbox, id).await
     }
 
     /// Opens the surrogate of a message, which was listed with this size.

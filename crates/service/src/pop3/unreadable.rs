@@ -8,7 +8,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock, MaildropEntry, MessageId};
+use cassmail_mail::{AccountId, Clock, FolderKey, MaildropEntry, MessageId};
 use cassmail_store::encryption::Keyring;
 use cassmail_store::{Store, StoreError, StoreResult};
 use futures_util::FutureExt as _;
@@ -98,8 +98,9 @@ impl UnreadableMail {
     /// Reads the first piece of the other messages of a mailbox, so that a lost key or file costs
     /// its owner one poll, and not one for each message.
     pub(super) async fn search(&self, account: AccountId, failed: MessageId) {
+        let inbox = account.inbox();
         let search = async {
-            let Ok(mut entries) = self.store.list(account).await else {
+            let Ok(mut entries) = self.store.list(inbox).await else {
                 return;
             };
             entries.retain(|entry| !self.contains(account, entry.id));
@@ -108,15 +109,16 @@ impl UnreadableMail {
             let earlier = entries.partition_point(|entry| entry.id < failed);
             entries.rotate_left(earlier);
 
+            let probe = |entry: &MaildropEntry| self.probe(account, inbox, entry.id);
             for group in entries.chunks(MAX_CONCURRENT_READS) {
-                join_all(group.iter().map(|entry| self.probe(account, entry.id))).await;
+                join_all(group.iter().map(probe)).await;
             }
         };
         self.run_for(SEARCH_TIMEOUT, search).await;
     }
 
-    async fn probe(&self, account: AccountId, id: MessageId) {
-        if let Err(error) = read_first_piece(self.store.open(account, id)).await {
+    async fn probe(&self, account: AccountId, folder: FolderKey, id: MessageId) {
+        if let Err(error) = read_first_piece(self.store.open(folder, id)).await {
             self.note_failure(account, id, &error);
         }
     }
@@ -160,6 +162,7 @@ impl UnreadableMail {
 
     /// Reads damaged messages again: a file may be back, or another replica may answer.
     async fn recheck_damaged(&self, account: AccountId) {
+        let inbox = account.inbox();
         let damaged = self.table.lock().damaged(account);
 
         let mut failures = 0;
@@ -169,7 +172,7 @@ impl UnreadableMail {
                 .lock()
                 .insert(account, id, UnreadableCause::Damaged);
 
-            match read_to_end(self.store.open(account, id)).await {
+            match read_to_end(self.store.open(inbox, id)).await {
                 Ok(()) => self.note_success(account, id),
                 Err(error) => {
                     self.note_failure(account, id, &error);
@@ -194,7 +197,7 @@ impl UnreadableMail {
 
         let mut addresses = Vec::new();
         for account in accounts {
-            self.forget_solved(account, &self.store.list(account).await?);
+            self.forget_solved(account, &self.store.list(account.inbox()).await?);
             if self.table.lock().has_account(account) {
                 let found = self.store.account(account).await?;
                 addresses.extend(found.map(|(profile, _)| profile.address.to_string()));

@@ -86,7 +86,7 @@ impl SmtpService {
         let mut sizer = SurrogateSizer::default();
         sizer.feed(&text);
         let owners = destinations.accounts.iter().map(|receiver| Owner {
-            account: receiver.account,
+            folder: receiver.account.inbox(),
             recipient: Some(message.to.clone()),
             uidl: None,
         });

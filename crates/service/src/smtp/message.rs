@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cassmail_headers::{HeaderScan, SurrogateSizer};
-use cassmail_mail::{AccountId, Address, Delivery, MessageId, Stored, UnixTime};
+use cassmail_mail::{Address, Delivery, FolderKey, MessageId, Stored, UnixTime};
 use cassmail_outbound::{HeaderCopy, OutgoingText, TextScan};
 use cassmail_store::traces::SmtpDetails;
 use cassmail_store::{ErrorKind, MessageWriter, Reason, Store, StoreError, StoreResult, Timeout};
@@ -298,14 +298,14 @@ impl IncomingMessage {
 
         let mut receipt = None;
         let mut missing = None;
-        let mut stored: Vec<(MessageId, Vec<AccountId>)> = Vec::new();
+        let mut stored: Vec<(MessageId, Vec<FolderKey>)> = Vec::new();
         for (round, mut delivery) in self.take_rounds().into_iter().zip(deliveries).rev() {
             // The round of a forward is empty if the message has been forwarded before.
             if delivery.owners.is_empty() && delivery.remote.is_none() {
                 continue;
             }
             delivery.surrogate_size = round.surrogate_size;
-            let owners: Vec<_> = delivery.owners.iter().map(|owner| owner.account).collect();
+            let owners: Vec<_> = delivery.owners.iter().map(|owner| owner.folder).collect();
             let is_local = delivery.remote.is_none();
 
             match round.writer.commit(delivery, timeout).await {

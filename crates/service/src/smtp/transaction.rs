@@ -330,7 +330,7 @@ impl Transaction {
 /// known IDs, and would skip the second copy.
 fn owners(round: &[RecipientCopy<'_>], id: MessageId) -> Vec<Owner> {
     let owner = |(number, (receiver, named)): (usize, &RecipientCopy<'_>)| Owner {
-        account: receiver.account,
+        folder: receiver.account.inbox(),
         recipient: named.cloned(),
         uidl: (number > 0).then(|| Uidl::of(id.separate_copy_id(receiver.account))),
     };

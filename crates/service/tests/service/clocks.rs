@@ -71,7 +71,7 @@ async fn doubt(node: &TestNode) -> Option<ClockDoubt> {
 /// The IDs of bob's messages.
 async fn ids(node: &TestNode) -> Vec<MessageId> {
     let account = node.directory.account(&address(BOB)).await;
-    let listed = node.store.list(account.unwrap().unwrap()).await;
+    let listed = node.store.list(account.unwrap().unwrap().inbox()).await;
     listed.unwrap().iter().map(|entry| entry.id).collect()
 }
 

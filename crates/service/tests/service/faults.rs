@@ -225,7 +225,7 @@ async fn fill(node: &TestNode, letters: &[String]) {
         let piece = Bytes::copy_from_slice(letter.as_bytes());
         writer.write(piece).await.unwrap();
         let owner = Owner {
-            account,
+            folder: account.inbox(),
             recipient: None,
             uidl: None,
         };

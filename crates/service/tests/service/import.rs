@@ -198,7 +198,7 @@ async fn a_message_that_an_administrator_removes_during_an_import_does_not_come_
     let (node, importer) = during_an_import(TestNode::build().await).await;
     let ann = address(ANN);
     let account = cassmail_mail::AccountId::of(&ann, 1);
-    let first = node.store.list(account).await.unwrap()[0].id;
+    let first = node.store.list(account.inbox()).await.unwrap()[0].id;
     let removed = node.administration.remove_messages(&ann, vec![first]);
     removed.await.unwrap();
     let plan = import(&importer, &["a", "b"]).await;

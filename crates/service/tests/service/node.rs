@@ -360,8 +360,9 @@ pub(crate) async fn read_all(store: &dyn Store, account: AccountId) -> Vec<Strin
 /// The bytes of all messages of an account, which need not be UTF-8.
 pub(crate) async fn read_bytes(store: &dyn Store, account: AccountId) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
-    for entry in store.list(account).await.unwrap() {
-        let mut body = store.open(account, entry.id).await.unwrap();
+    let inbox = account.inbox();
+    for entry in store.list(inbox).await.unwrap() {
+        let mut body = store.open(inbox, entry.id).await.unwrap();
         let mut octets = Vec::new();
         while let Some(piece) = body.next().await.unwrap() {
             octets.extend_from_slice(&piece);

@@ -116,7 +116,7 @@ async fn a_message_that_another_session_removed_is_gone_and_the_session_goes_on(
     let node = with_messages().await;
     let account = node.directory.account(&address("bob@here.example")).await;
     let account = account.unwrap().unwrap();
-    let first = node.store.list(account).await.unwrap()[0].id;
+    let first = node.store.list(account.inbox()).await.unwrap()[0].id;
     let mut handler = handler(&node);
     assert_eq!(
         log_in(&mut handler).await,

@@ -357,7 +357,7 @@ async fn a_list_of_accounts_shows_what_all_nodes_have_delivered() {
         }
     }
     let bob = receiver(&node, BOB).await;
-    let there = Usage::of(&node.store.list(bob.account).await.unwrap());
+    let there = Usage::of(&node.store.list(bob.account.inbox()).await.unwrap());
     assert_eq!(there.messages, 12);
     assert_eq!(
         node.quotas.quota_usage(bob).await.unwrap().used,
@@ -612,7 +612,7 @@ async fn a_recount_corrects_the_stored_usage() {
     assert_eq!(run(RecountMode::Report).await, (1, 1, 0));
     assert_eq!(run(RecountMode::Correct).await, (1, 1, 0));
     assert_eq!(run(RecountMode::Report).await, (1, 0, 0));
-    let there = Usage::of(&node.store.list(account).await.unwrap());
+    let there = Usage::of(&node.store.list(account.inbox()).await.unwrap());
     assert_eq!(
         node.store.usage(account).await.unwrap().unwrap().usage,
         there

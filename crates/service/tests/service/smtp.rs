@@ -188,7 +188,11 @@ async fn unique_ids_differ_between_mailboxes() {
     let mut ids = std::collections::BTreeSet::new();
     for user in ["bob@here.example", "carol@here.example"] {
         let account = node.directory.account(&user.parse().unwrap()).await;
-        let listed = node.store.list(account.unwrap().unwrap()).await.unwrap();
+        let listed = node
+            .store
+            .list(account.unwrap().unwrap().inbox())
+            .await
+            .unwrap();
         ids.extend(listed.iter().map(|entry| entry.uidl().to_string()));
     }
     assert_eq!(ids.len(), 3, "{ids:?}");

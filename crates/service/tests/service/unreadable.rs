@@ -65,7 +65,7 @@ impl Scene {
     }
 
     async fn stored(&self) -> Vec<Uidl> {
-        let entries = self.store.list(self.bob).await.unwrap();
+        let entries = self.store.list(self.bob.inbox()).await.unwrap();
         entries.iter().map(MaildropEntry::uidl).collect()
     }
 
@@ -90,8 +90,8 @@ impl Scene {
 /// Copies a mailbox to another node, with its message IDs.
 async fn back_up(store: &MemoryStore, account: AccountId) -> TestNode {
     let backup = TestNode::build().await;
-    for entry in store.list(account).await.unwrap() {
-        let mut body = store.open(account, entry.id).await.unwrap();
+    for entry in store.list(account.inbox()).await.unwrap() {
+        let mut body = store.open(account.inbox(), entry.id).await.unwrap();
         let mut writer = backup.store.begin(entry.id).await.unwrap();
         while let Some(piece) = body.next().await.unwrap() {
             writer.write(piece).await.unwrap();
@@ -103,7 +103,7 @@ async fn back_up(store: &MemoryStore, account: AccountId) -> TestNode {
             surrogate_size: None,
             remote: None,
             owners: vec![Owner {
-                account,
+                folder: account.inbox(),
                 recipient: None,
                 uidl: None,
             }],

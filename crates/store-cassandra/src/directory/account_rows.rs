@@ -8,7 +8,7 @@
 //! the mark, and an old one gets it at its next look-up or by a scrub. All reads then use the copy.
 //! The edits of an account are only in the directory.
 
-use cassmail_mail::{AccountId, Address};
+use cassmail_mail::{AccountId, Address, FolderKey};
 use cassmail_store::directory::{Credentials, Profile, Referrer};
 use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
@@ -141,14 +141,14 @@ impl MailboxHead {
 }
 
 impl Core {
-    /// Reads the directory of a mailbox with its static cells.
+    /// Reads the directory of a mail folder with its static cells.
     pub(super) async fn mailbox(
         &self,
         verb: Verb,
-        id: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<(MailboxHead, BucketDirectory)> {
         let read_at = self.clock().now();
-        let read = self.session.read(verb, Cql::ReadMailbox, row![id]);
+        let read = self.session.read(verb, Cql::ReadMailbox, row![folder]);
         let mut rows: Vec<MailboxCells> = read.await?;
         let buckets = rows.iter().map(directory_cells);
         let directory = BucketDirectory::decode(buckets, read_at);
@@ -156,19 +156,19 @@ impl Core {
         Ok((head, directory))
     }
 
-    /// Reads the newest bucket of a mailbox with the static cells of its directory. That takes one
+    /// Reads the newest bucket of a folder with the static cells of its directory. That takes one
     /// request, unless several buckets have the newest time.
     pub(crate) async fn newest_bucket(
         &self,
         verb: Verb,
-        id: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<(MailboxHead, NewestBucket)> {
         let read_at = self.clock().now();
         let mut limit = NewestBucket::FIRST_LIMIT;
         loop {
             let read = self
                 .session
-                .read(verb, Cql::ReadNewestBuckets, row![id, limit]);
+                .read(verb, Cql::ReadNewestBuckets, row![folder, limit]);
             let mut rows: Vec<MailboxCells> = read.await?;
 
             let buckets = rows.iter().map(directory_cells);

@@ -325,7 +325,7 @@ impl Core {
         let AccountPlace { id, generation, .. } = place;
         let may_mark = self.all_nodes_know(Feature::LargeClusters);
 
-        let [bucket, bucket_is_everywhere] = self.first_bucket_steps(id);
+        let [bucket, bucket_is_everywhere] = self.first_bucket_steps(id.inbox());
         let (mut born, written) = self
             .prepare_account(verb, id, &place.row, Some(account))
             .await?;
@@ -492,12 +492,13 @@ impl Core {
         let entry = (AddressEntry::Removed { generation }, Fallback::Refused);
         self.change_address(verb, address, &address_row, entry)
             .await?;
-        self.forget(id);
+        let inbox = id.inbox();
+        self.forget(inbox);
         // From here on the address row decides; what fails is in doubt, and left to a scrub.
         let _ = self.put_lifecycle(verb, id, Lifecycle::Gone).await;
         let account_row = self.account_row(verb, id).await?;
         let _ = self.put_account(verb, id, &account_row, None).await;
-        self.in_background(move |core| async move { core.empty(id).await });
+        self.in_background(move |core| async move { core.empty(inbox).await });
         Ok(())
     }
 

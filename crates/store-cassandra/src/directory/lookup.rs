@@ -71,7 +71,7 @@ impl Core {
                 .await
                 .unwrap_or_default()
         } else {
-            self.current_buckets.forget(id);
+            self.current_buckets.forget(id.inbox());
             None
         };
         // The profile shows a rename by an older node, which has left the mark as it was.
@@ -113,10 +113,11 @@ impl Core {
         id: AccountId,
         purpose: LookupPurpose,
     ) -> StoreResult<MailboxRead> {
-        let slot = self.current_buckets.slot(id);
+        let inbox = id.inbox();
+        let slot = self.current_buckets.slot(inbox);
         match purpose {
             LookupPurpose::Delivery => {
-                let (head, newest) = self.newest_bucket(verb, id).await?;
+                let (head, newest) = self.newest_bucket(verb, inbox).await?;
                 Ok(MailboxRead {
                     slot,
                     head,
@@ -125,7 +126,7 @@ impl Core {
                 })
             }
             LookupPurpose::Listing => {
-                let (head, directory) = self.mailbox(verb, id).await?;
+                let (head, directory) = self.mailbox(verb, inbox).await?;
                 Ok(MailboxRead {
                     slot,
                     head,
@@ -151,7 +152,7 @@ impl Core {
         } = mailbox;
         // A name without an account has to cost the same as one with an account.
         if head.lifecycle.is_none() && self.all_nodes_know(Feature::AccountCopies) {
-            self.current_buckets.forget(id);
+            self.current_buckets.forget(id.inbox());
             return Ok(None);
         }
 
@@ -160,7 +161,7 @@ impl Core {
         let account_row = self.copy_or_original(verb, id, head).await?;
         let existing = self.if_existing(verb, id, account_row).await?;
         let Some((profile, credentials)) = existing.and_then(|row| row.account) else {
-            self.current_buckets.forget(id);
+            self.current_buckets.forget(id.inbox());
             return Ok(None);
         };
 

@@ -194,7 +194,7 @@ fn name_of(read: Cql, key: &BoundRow) -> PartitionName {
 
 #[cfg(test)]
 mod tests {
-    use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId, UnixTime};
+    use cassmail_mail::{FolderKey, IdMinter, MessageId, NodeId, UnixTime};
 
     use super::*;
 
@@ -224,19 +224,19 @@ mod tests {
         let minter = IdMinter::new(NodeId::from_random(7));
         let ids = [1, 3, 5, 9].map(|at| minter.mint(UnixTime::from_micros(at)));
         let [bucket, early, middle, late] = ids;
-        let account = AccountId::from_key([1; 16]);
+        let folder = FolderKey::from_key([1; 16]);
         let put = |id: MessageId| {
             let body = "body".as_bytes();
-            let row = row![account, bucket, id, body, body, "a@example.org", 7_i64];
+            let row = row![folder, bucket, id, body, body, "a@example.org", 7_i64];
             vec![(Cql::PutInline, row)]
         };
         let mut queue = HealQueue::default();
         queue.add(0, &put(middle));
         let bound = |queue: &mut HealQueue| format!("{:?}", queue.next(1).remove(0).key);
-        let rows = |first, last| format!("{:?}", row![account, bucket, first, last]);
+        let rows = |first, last| format!("{:?}", row![folder, bucket, first, last]);
         assert_eq!(bound(&mut queue), rows(middle, middle));
         queue.add(0, &put(late));
-        let drop = row![8_i64, account, bucket, early];
+        let drop = row![8_i64, folder, bucket, early];
         queue.add(0, &vec![(Cql::DropInline, drop)]);
         assert_eq!(bound(&mut queue), rows(early, late));
         assert_eq!(queue.len(), 1);

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, MessageId};
+use cassmail_mail::{Address, FolderKey, MessageId};
 use cassmail_store::encryption::{BodyDecryptor, KeyId};
 use cassmail_store::{
     BodyReader, DeliveredBody, ErrorKind, Reason, StoreError, StoreFuture, StoreResult,
@@ -52,7 +52,7 @@ pub(crate) type ChunkCells = (
 /// For whom a body is read: that says whether a missing part was removed or is lost.
 #[derive(Debug, Clone, Copy)]
 enum ReadFor {
-    Mailbox(AccountId, MessageLocation),
+    Mailbox(FolderKey, MessageLocation),
     /// The queue of mail for other servers.
     Queue(MessageId),
 }
@@ -74,23 +74,23 @@ impl Core {
     /// Opens a message at its remembered location, or where a search finds it.
     pub(crate) async fn open(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
     ) -> StoreResult<Box<dyn BodyReader>> {
-        let cached = self.locations.of(account, id).into_iter().next();
+        let cached = self.locations.of(folder, id).into_iter().next();
         let location = match cached {
             Some(location) => Some(location),
             None => self
-                .find(OPEN, account, id)
+                .find(OPEN, folder, id)
                 .await?
                 .map(|listed| listed.location),
         };
         let location = location.ok_or_else(|| missing(OPEN))?;
 
         match location.body {
-            Body::Inline => self.open_inline(account, location).await,
+            Body::Inline => self.open_inline(folder, location).await,
             Body::Chunks { blob, count, .. } => {
-                self.open_chunks(account, location, blob, count).await
+                self.open_chunks(folder, location, blob, count).await
             }
         }
     }
@@ -98,21 +98,21 @@ impl Core {
     /// A missing body was removed with its row, unless the row is there.
     async fn open_inline(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreResult<Box<dyn BodyReader>> {
         for level in LEVELS {
-            if let Some(inline) = self.inline(level, OPEN, account, location).await? {
-                let read_for = ReadFor::Mailbox(account, location);
+            if let Some(inline) = self.inline(level, OPEN, folder, location).await? {
+                let read_for = ReadFor::Mailbox(folder, location);
                 let frames = Bytes::from(inline.octets);
                 let reader = FrameReader::new(self, read_for, frames, inline.hash, None);
                 return Ok(as_delivered(reader, inline.recipient.as_ref()));
             }
             if level == ConsistencyProfile::Nearest {
-                self.check_listed(account, location).await?;
+                self.check_listed(folder, location).await?;
             }
         }
-        Err(self.gone_or_lost(OPEN, account, location).await)
+        Err(self.gone_or_lost(OPEN, folder, location).await)
     }
 
     /// A body that is on no replica was removed after its row was read, by this process or another
@@ -121,11 +121,11 @@ impl Core {
     async fn gone_or_lost(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreError {
         for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
-            let row = self.listed_at(level, verb, account, location.bucket, location.id);
+            let row = self.listed_at(level, verb, folder, location.bucket, location.id);
             match row.await {
                 Ok(Some(listed)) if listed.location.body == location.body => {}
                 Ok(Some(_)) => {
@@ -143,11 +143,11 @@ impl Core {
         &self,
         level: ConsistencyProfile,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreResult<Option<InlineBody>> {
         type InlineCells = (Option<Vec<u8>>, Option<Vec<u8>>, Option<String>);
-        let key = row![account, location.bucket, location.id];
+        let key = row![folder, location.bucket, location.id];
         let read = self
             .session
             .read_at::<InlineCells>(level, verb, Cql::ReadInline, key);
@@ -162,11 +162,11 @@ impl Core {
         }))
     }
 
-    async fn check_listed(&self, account: AccountId, location: MessageLocation) -> StoreResult<()> {
+    async fn check_listed(&self, folder: FolderKey, location: MessageLocation) -> StoreResult<()> {
         let read = self.listed_at(
             ConsistencyProfile::Read,
             OPEN,
-            account,
+            folder,
             location.bucket,
             location.id,
         );
@@ -175,7 +175,7 @@ impl Core {
 
     async fn open_chunks(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
         blob: MessageId,
         count: i16,
@@ -185,17 +185,17 @@ impl Core {
         let row = self.listed_at(
             ConsistencyProfile::Read,
             OPEN,
-            account,
+            folder,
             location.bucket,
             location.id,
         );
         let (listed, head) = try_join(row, self.head(OPEN, blob)).await?;
         let listed = listed.ok_or_else(|| missing(OPEN))?;
         let Some(head) = head else {
-            return Err(self.gone_or_lost(OPEN, account, location).await);
+            return Err(self.gone_or_lost(OPEN, folder, location).await);
         };
 
-        let read_for = ReadFor::Mailbox(account, location);
+        let read_for = ReadFor::Mailbox(folder, location);
         let reader = FrameReader::of_chunks(self, read_for, head, (pin, count));
         Ok(as_delivered(reader, listed.recipient.as_ref()))
     }
@@ -203,10 +203,10 @@ impl Core {
     /// Opens the body of an entry of the trash.
     pub(super) async fn open_unlisted(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         row: ListedMessage,
     ) -> StoreResult<Box<dyn BodyReader>> {
-        let read_for = ReadFor::Mailbox(account, row.location);
+        let read_for = ReadFor::Mailbox(folder, row.location);
         if let Body::Chunks { blob, count, .. } = row.location.body {
             let pin = self.pins.pin(blob);
             let head = self.head(OPEN, blob).await?.ok_or_else(|| missing(OPEN))?;
@@ -215,7 +215,7 @@ impl Core {
         }
 
         for level in LEVELS {
-            if let Some(inline) = self.inline(level, OPEN, account, row.location).await? {
+            if let Some(inline) = self.inline(level, OPEN, folder, row.location).await? {
                 let reader =
                     FrameReader::new(self, read_for, inline.octets.into(), inline.hash, None);
                 return Ok(as_delivered(reader, inline.recipient.as_ref()));
@@ -283,7 +283,7 @@ impl Core {
             return Ok(octets);
         }
         Err(match read_for {
-            ReadFor::Mailbox(account, location) => self.gone_or_lost(READ, account, location).await,
+            ReadFor::Mailbox(folder, location) => self.gone_or_lost(READ, folder, location).await,
             ReadFor::Queue(id) => self.no_queued_body(READ, id).await,
         })
     }
@@ -292,13 +292,13 @@ impl Core {
     pub(crate) async fn hash_of(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreResult<Option<Vec<u8>>> {
         match location.body {
             Body::Inline => {
                 let inline = self
-                    .inline(ConsistencyProfile::Read, verb, account, location)
+                    .inline(ConsistencyProfile::Read, verb, folder, location)
                     .await?;
                 Ok(inline.map(|inline| inline.hash))
             }
@@ -310,14 +310,14 @@ impl Core {
     pub(crate) async fn key_of(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreResult<Option<KeyId>> {
         if let Body::Chunks { blob, .. } = location.body {
             return self.key_of_chunks(verb, blob).await;
         }
         for level in LEVELS {
-            if let Some(inline) = self.inline(level, verb, account, location).await? {
+            if let Some(inline) = self.inline(level, verb, folder, location).await? {
                 return Ok(frames::key_id(inline.octets.into()));
             }
         }
@@ -358,7 +358,7 @@ impl Core {
     pub(crate) async fn drop_share(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
         blob: MessageId,
         count: i16,
@@ -366,7 +366,7 @@ impl Core {
         type OwnerCells = (Option<uuid::Uuid>, Option<i32>);
         let at = Micros::of(id);
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
-        let own = vec![(Cql::DropRef, row![at.plus(1), blob, account])];
+        let own = vec![(Cql::DropRef, row![at.plus(1), blob, folder])];
         self.session.change(verb, deadline, own).await?;
 
         let refs = self

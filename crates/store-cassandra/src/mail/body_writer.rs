@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::compression::Codec;
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{ErrorKind, Feature, Reason, StoreError, StoreResult};
@@ -31,8 +31,8 @@ const DISCARD: Verb = "remove parts of an incomplete message";
 /// Maximum stored size of a body that is kept next to its row, in bytes.
 pub(super) const MAX_INLINE_SIZE: usize = 32 * 1024;
 
-/// An account and the bucket with its row. For the queue, the message ID stands for the bucket.
-pub(super) type BodyOwner = (AccountId, MessageId);
+/// A mail folder and the bucket with its row. For the queue, the message ID stands for the bucket.
+pub(super) type BodyOwner = (FolderKey, MessageId);
 
 /// A body as far as it has arrived.
 pub(super) struct BodyWriter {
@@ -224,7 +224,7 @@ impl BodyWriter {
     pub(super) async fn put_head(
         &mut self,
         owners: &[BodyOwner],
-        sharers: &[AccountId],
+        sharers: &[FolderKey],
         permit: Option<WindowPermit>,
         deadline: Deadline,
     ) -> StoreResult<()> {
@@ -237,7 +237,7 @@ impl BodyWriter {
             .unwrap_or_else(|| std::mem::take(&mut self.frames));
         let owner_keys: Vec<u8> = owners
             .iter()
-            .flat_map(|(account, bucket)| [account.to_key(), bucket.to_key()])
+            .flat_map(|(folder, bucket)| [folder.to_key(), bucket.to_key()])
             .flatten()
             .collect();
         let head = row![

@@ -31,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId, Moment, UnixTime};
+use cassmail_mail::{FolderKey, MessageId, Moment, UnixTime};
 use cassmail_store::StoreResult;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -71,7 +71,7 @@ const MAX_RETRIES_PER_SECOND: u64 = 20;
 /// A bucket that may be retired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
-    account: AccountId,
+    folder: FolderKey,
     bucket: MessageId,
 }
 
@@ -175,14 +175,14 @@ impl Core {
     /// has retired in time become candidates.
     pub(crate) fn consider(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         buckets: &[Bucket],
         is_empty: impl Fn(MessageId) -> bool,
     ) {
         let wall = self.clock().wall();
         for (bucket, next) in retirable(buckets) {
             if is_empty(bucket) && !is_recent(next, wall) {
-                self.add_candidate(account, bucket, RetirementStep::FindRows);
+                self.add_candidate(folder, bucket, RetirementStep::FindRows);
             }
         }
     }
@@ -191,23 +191,23 @@ impl Core {
     /// one.
     pub(crate) fn consider_emptied(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         buckets: impl Iterator<Item = MessageId>,
     ) {
         for bucket in buckets {
-            self.add_candidate(account, bucket, RetirementStep::FindNewer);
+            self.add_candidate(folder, bucket, RetirementStep::FindNewer);
         }
     }
 
     /// Call it when a session has left a bucket; `buckets` are those of the directory afterwards.
-    pub(crate) fn consider_left(&self, account: AccountId, bucket: MessageId, buckets: &[Bucket]) {
+    pub(crate) fn consider_left(&self, folder: FolderKey, bucket: MessageId, buckets: &[Bucket]) {
         if is_retirable(buckets, bucket) {
-            self.add_candidate(account, bucket, RetirementStep::FindRows);
+            self.add_candidate(folder, bucket, RetirementStep::FindRows);
         }
     }
 
-    fn add_candidate(&self, account: AccountId, bucket: MessageId, step: RetirementStep) {
-        let candidate = Candidate { account, bucket };
+    fn add_candidate(&self, folder: FolderKey, bucket: MessageId, step: RetirementStep) {
+        let candidate = Candidate { folder, bucket };
         self.retirement.add(candidate, step, self.clock().now());
     }
 
@@ -247,7 +247,7 @@ impl Core {
         candidate: Candidate,
         step: RetirementStep,
     ) -> StoreResult<Option<RetirementStep>> {
-        let Candidate { account, bucket } = candidate;
+        let Candidate { folder, bucket } = candidate;
         match step {
             RetirementStep::FindNewer => {
                 let is_superseded = self.may_retire(candidate).await?;
@@ -255,11 +255,11 @@ impl Core {
             }
             RetirementStep::FindRows => {
                 let is_empty =
-                    self.may_retire(candidate).await? && !self.has_row(account, bucket).await?;
+                    self.may_retire(candidate).await? && !self.has_row(folder, bucket).await?;
                 Ok(is_empty.then_some(RetirementStep::Retire))
             }
             RetirementStep::Retire => {
-                if !self.has_row(account, bucket).await? {
+                if !self.has_row(folder, bucket).await? {
                     self.delete_bucket(candidate).await?;
                 }
                 Ok(None)
@@ -268,15 +268,15 @@ impl Core {
     }
 
     /// Whether the directory still lists the bucket, and shows that it is superseded.
-    async fn may_retire(&self, Candidate { account, bucket }: Candidate) -> StoreResult<bool> {
-        let directory = self.directory(RETIRE, account).await?;
+    async fn may_retire(&self, Candidate { folder, bucket }: Candidate) -> StoreResult<bool> {
+        let directory = self.directory(RETIRE, folder).await?;
         Ok(is_retirable(&directory.buckets, bucket))
     }
 
-    async fn delete_bucket(&self, Candidate { account, bucket }: Candidate) -> StoreResult<()> {
+    async fn delete_bucket(&self, Candidate { folder, bucket }: Candidate) -> StoreResult<()> {
         self.session.replicas.check_complete(RETIRE)?;
         let at = Micros::of(bucket).plus(1);
-        let change = vec![(Cql::DropBucket, row![at, account, bucket])];
+        let change = vec![(Cql::DropBucket, row![at, folder, bucket])];
         let session = &self.session;
         let deadline = session.deadline(CHANGE_TIMEOUT);
         let deleted = session.change_or_fall_back(Fallback::Refused, RETIRE, deadline, change);
@@ -304,7 +304,7 @@ mod tests {
 
     fn candidate(n: u64) -> Candidate {
         Candidate {
-            account: AccountId::from_key([1; 16]),
+            folder: FolderKey::from_key([1; 16]),
             bucket: bucket(n),
         }
     }

@@ -14,7 +14,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, IdMinter, MessageId, Moment, NodeId, UnixTime};
+use cassmail_mail::{FolderKey, IdMinter, MessageId, Moment, NodeId, UnixTime};
 use cassmail_store::StoreResult;
 use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
@@ -75,9 +75,9 @@ pub(crate) struct ChosenBucket {
 /// The columns of a row of a directory: bucket, everywhere, lifecycle, and when it was listed.
 pub(crate) type DirectoryCells = (Option<CqlTimeuuid>, Option<bool>, Option<i8>, Option<i64>);
 
-/// The buckets that this process writes to, one for each account that gets mail.
+/// The buckets that this process writes to, one for each mail folder that gets mail.
 pub(crate) struct CurrentBuckets {
-    slots: Mutex<HashMap<AccountId, Slot>>,
+    slots: Mutex<HashMap<FolderKey, Slot>>,
     pub(crate) rotation: BucketRotation,
     /// Separate, so that message IDs do not follow the fast clock of another node.
     minter: Mutex<IdMinter>,
@@ -172,18 +172,18 @@ impl CurrentBuckets {
         }
     }
 
-    pub(crate) fn slot(&self, account: AccountId) -> Slot {
+    pub(crate) fn slot(&self, folder: FolderKey) -> Slot {
         let mut slots = self.slots.lock();
-        if slots.len() >= self.capacity && !slots.contains_key(&account) {
+        if slots.len() >= self.capacity && !slots.contains_key(&folder) {
             // Slots in use stay; the other writers read their directory again.
             slots.retain(|_, slot| Arc::strong_count(slot) > 1);
         }
-        Arc::clone(slots.entry(account).or_default())
+        Arc::clone(slots.entry(folder).or_default())
     }
 
-    pub(crate) fn forget(&self, account: AccountId) {
+    pub(crate) fn forget(&self, folder: FolderKey) {
         let mut slots = self.slots.lock();
-        slots.remove(&account);
+        slots.remove(&folder);
     }
 
     pub(crate) fn mint_with(&self, minter: IdMinter) {
@@ -208,9 +208,9 @@ impl Core {
     pub(crate) async fn directory(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<BucketDirectory> {
-        self.directory_at(ConsistencyProfile::Read, verb, account)
+        self.directory_at(ConsistencyProfile::Read, verb, folder)
             .await
     }
 
@@ -218,15 +218,12 @@ impl Core {
         &self,
         profile: ConsistencyProfile,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<BucketDirectory> {
         let read_at = self.clock().now();
-        let read = self.session.read_at::<DirectoryCells>(
-            profile,
-            verb,
-            Cql::ReadDirectory,
-            row![account],
-        );
+        let read =
+            self.session
+                .read_at::<DirectoryCells>(profile, verb, Cql::ReadDirectory, row![folder]);
         Ok(BucketDirectory::decode(read.await?, read_at))
     }
 
@@ -255,12 +252,12 @@ impl Core {
         &self,
         verb: Verb,
         deadline: Deadline,
-        account: AccountId,
+        folder: FolderKey,
         octets: usize,
     ) -> StoreResult<Option<ChosenBucket>> {
         // Before the wait for the slot, or each of the waiting writers would repeat a slow read.
         let now = self.clock().now();
-        let slot = self.current_buckets.slot(account);
+        let slot = self.current_buckets.slot(folder);
         let mut current = slot.lock().await;
 
         let step = self
@@ -282,7 +279,7 @@ impl Core {
         let is_left = move |newest: MessageId| {
             step == RotationStep::Leave && before.is_none_or(|before| newest <= before)
         };
-        *current = self.current(verb, deadline, account, is_left).await?;
+        *current = self.current(verb, deadline, folder, is_left).await?;
         Ok(*current)
     }
 
@@ -291,11 +288,14 @@ impl Core {
         &self,
         verb: Verb,
         deadline: Deadline,
-        account: AccountId,
+        folder: FolderKey,
         is_left: impl Fn(MessageId) -> bool,
     ) -> StoreResult<Option<ChosenBucket>> {
-        let (head, newest) = self.newest_bucket(verb, account).await?;
-        if !self.exists(verb, account, head.lifecycle).await? {
+        let (head, newest) = self.newest_bucket(verb, folder).await?;
+        if !self
+            .exists(verb, folder.account_of_inbox(), head.lifecycle)
+            .await?
+        {
             return Ok(None);
         }
 
@@ -306,13 +306,13 @@ impl Core {
         let bucket = match usable {
             Some(bucket) => {
                 if !bucket.everywhere {
-                    self.spread_bucket(verb, how, account, bucket).await?;
+                    self.spread_bucket(verb, how, folder, bucket).await?;
                 }
                 bucket.id
             }
             None => {
                 let below = newest.bucket.map(|bucket| bucket.id);
-                self.open_bucket(verb, how, account, below).await?
+                self.open_bucket(verb, how, folder, below).await?
             }
         };
         Ok(Some(ChosenBucket {
@@ -328,14 +328,15 @@ impl Core {
         Duration::from_micros(age) > MAX_BUCKET_AGE
     }
 
-    /// The two steps of [`Self::list_bucket`] for the first bucket of an account, which its
-    /// creation writes with its own steps. The first must reach all data centers before the second.
-    pub(crate) fn first_bucket_steps(&self, account: AccountId) -> [(Cql, BoundRow); 2] {
+    /// The two steps of [`Self::list_bucket`] for the first bucket of a folder, which the creation
+    /// of an account writes with its own steps. The first must reach all data centers before the
+    /// second.
+    pub(crate) fn first_bucket_steps(&self, folder: FolderKey) -> [(Cql, BoundRow); 2] {
         let bucket = self.current_buckets.mint_above(None, self.clock().wall());
         [false, true].map(|everywhere| {
             (
                 Cql::PutBucket,
-                row![account, bucket, everywhere, Micros::of(bucket)],
+                row![folder, bucket, everywhere, Micros::of(bucket)],
             )
         })
     }
@@ -345,13 +346,13 @@ impl Core {
         &self,
         verb: Verb,
         (deadline, fallback): (Deadline, Fallback),
-        account: AccountId,
+        folder: FolderKey,
         newest: Option<MessageId>,
     ) -> StoreResult<MessageId> {
         let bucket = self.current_buckets.mint_above(newest, self.clock().wall());
         let how = (deadline, fallback);
         let listing = (bucket, Micros::of(bucket));
-        self.list_bucket(verb, how, account, listing).await?;
+        self.list_bucket(verb, how, folder, listing).await?;
         Ok(bucket)
     }
 
@@ -362,11 +363,11 @@ impl Core {
         &self,
         verb: Verb,
         how: (Deadline, Fallback),
-        account: AccountId,
+        folder: FolderKey,
         bucket: Bucket,
     ) -> StoreResult<()> {
         let listing = (bucket.id, bucket.listed_at);
-        self.list_bucket(verb, how, account, listing).await
+        self.list_bucket(verb, how, folder, listing).await
     }
 
     /// Lists a bucket in every data center, and then marks it as listed everywhere, at the same
@@ -376,12 +377,12 @@ impl Core {
         &self,
         verb: Verb,
         (deadline, fallback): (Deadline, Fallback),
-        account: AccountId,
+        folder: FolderKey,
         (bucket, at): (MessageId, Micros),
     ) -> StoreResult<()> {
         let session = &self.session;
         let put = |everywhere: bool| {
-            let change = vec![(Cql::PutBucket, row![account, bucket, everywhere, at])];
+            let change = vec![(Cql::PutBucket, row![folder, bucket, everywhere, at])];
             session.change_or_fall_back(fallback, verb, deadline, change)
         };
         if put(false).await? == Reach::Everywhere {
@@ -398,22 +399,21 @@ impl Core {
         &self,
         verb: Verb,
         deadline: Deadline,
-        account: AccountId,
+        folder: FolderKey,
         chosen: ChosenBucket,
     ) -> StoreResult<()> {
         let age = self.clock().now().since(chosen.read_at);
         if age <= MAX_WRITE_DELAY {
             return Ok(());
         }
-        self.list_again(verb, deadline, account, chosen.bucket)
-            .await
+        self.list_again(verb, deadline, folder, chosen.bucket).await
     }
 
     pub(crate) async fn list_again(
         &self,
         verb: Verb,
         deadline: Deadline,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
     ) -> StoreResult<()> {
         const RELISTED_OFFSET_MICROS: i64 = 2;
@@ -421,8 +421,8 @@ impl Core {
         for step in [RELISTED_OFFSET_MICROS, PERMANENT_OFFSET_MICROS] {
             let how = (deadline, Fallback::Allowed);
             let listing = (bucket, Micros::of(bucket).plus(step));
-            self.list_bucket(verb, how, account, listing).await?;
-            let directory = self.directory(verb, account).await?;
+            self.list_bucket(verb, how, folder, listing).await?;
+            let directory = self.directory(verb, folder).await?;
             if directory.buckets.iter().any(|listed| listed.id == bucket) {
                 return Ok(());
             }

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MessageId, Moment, Owner, Stored, Uidl};
+use cassmail_mail::{Delivery, FolderKey, MessageId, Moment, Owner, Stored, Uidl};
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
@@ -171,7 +171,7 @@ impl Commit {
         }
 
         for (owner, chosen) in owners {
-            let listed = core.list_again_if_late(COMMIT, self.deadline(), owner.account, chosen);
+            let listed = core.list_again_if_late(COMMIT, self.deadline(), owner.folder, chosen);
             listed.await.map_err(accepted)?;
         }
         Ok(())
@@ -196,7 +196,7 @@ impl Commit {
             return Ok(());
         };
 
-        let sharers: Vec<_> = failed.shares.iter().map(|share| share.account).collect();
+        let sharers: Vec<_> = failed.shares.iter().map(|share| share.folder).collect();
         let shared = self.put_body(&owners_of(shares), &sharers).await;
         shared.map_err(|error| failed.qualify(error))?;
         self.spool(failed).await
@@ -204,7 +204,7 @@ impl Commit {
 
     async fn list_chunks(&mut self, shares: &[Share]) -> StoreResult<()> {
         let sharers = shares.iter().filter(|_| shares.len() > 1);
-        let sharers: Vec<_> = sharers.map(|share| share.account).collect();
+        let sharers: Vec<_> = sharers.map(|share| share.folder).collect();
         self.put_body(&owners_of(shares), &sharers).await?;
 
         match self.put_rows(shares, |_, share| chunk_row(share)).await? {
@@ -217,7 +217,7 @@ impl Commit {
         let mut owners = owners_of(&shares);
         let is_queued = delivery.remote.is_some();
         owners.extend(is_queued.then(|| (queue_owner(), self.id)));
-        let sharers: Vec<_> = owners.iter().map(|(account, _)| *account).collect();
+        let sharers: Vec<_> = owners.iter().map(|(folder, _)| *folder).collect();
         self.put_body(&owners, &sharers).await?;
 
         let queued = is_queued.then(|| self.accepted(delivery, self.body.chunks(true)));
@@ -252,7 +252,7 @@ impl Commit {
     }
 
     /// Returns when the whole body is acknowledged in chunks.
-    async fn put_body(&mut self, owners: &[BodyOwner], sharers: &[AccountId]) -> StoreResult<()> {
+    async fn put_body(&mut self, owners: &[BodyOwner], sharers: &[FolderKey]) -> StoreResult<()> {
         let (small, large) = match self.body.inline().map(<[u8]>::len) {
             Some(size) => (self.body.transfer.admit_small(size).await?, None),
             None => (None, Some(self.body.admit_head().await?)),
@@ -350,7 +350,7 @@ impl Commit {
     async fn skip_served(&self, owners: &mut Vec<Owner>) -> StoreResult<bool> {
         let mut looks = Vec::with_capacity(owners.len());
         for owner in &*owners {
-            looks.push(self.core.stored_body(owner.account, self.id));
+            looks.push(self.core.stored_body(owner.folder, self.id));
         }
         let found = try_run_all(MAX_CONCURRENT_OWNERS, looks).await?;
 
@@ -381,7 +381,7 @@ impl Commit {
         for owner in &owners {
             choices.push(
                 self.core
-                    .choose(COMMIT, self.deadline(), owner.account, inline),
+                    .choose(COMMIT, self.deadline(), owner.folder, inline),
             );
         }
 
@@ -417,7 +417,7 @@ impl Commit {
             uidl: owner.uidl.clone(),
         };
         Share {
-            account: owner.account,
+            folder: owner.folder,
             listed,
         }
     }
@@ -444,7 +444,7 @@ pub(super) fn inline_body(
     let at = row_time::of_inline(id, hash);
     (
         Cql::PutInline,
-        row![share.account, bucket, id, frames, hash, recipient, at],
+        row![share.folder, bucket, id, frames, hash, recipient, at],
     )
 }
 
@@ -468,7 +468,7 @@ impl FailedRows {
 }
 
 fn owners_of(shares: &[Share]) -> Vec<BodyOwner> {
-    let owner = |share: &Share| (share.account, share.listed.location.bucket);
+    let owner = |share: &Share| (share.folder, share.listed.location.bucket);
     shares.iter().map(owner).collect()
 }
 
@@ -477,11 +477,11 @@ fn chunk_row(share: &Share) -> CqlChange {
     vec![row_of(share, row_time::of_chunks(share.listed.location))]
 }
 
-/// Removes repeated accounts: the first share counts.
+/// Removes repeated folders: the first share counts.
 fn distinct(owners: Vec<Owner>) -> Vec<Owner> {
     let mut seen = std::collections::BTreeSet::new();
     let mut owners = owners;
-    owners.retain(|owner| seen.insert(owner.account));
+    owners.retain(|owner| seen.insert(owner.folder));
     owners
 }
 
@@ -513,7 +513,7 @@ fn row_of(share: &Share, at: Micros) -> (Cql, crate::rows::BoundRow) {
     };
 
     let row = row![
-        share.account,
+        share.folder,
         listed.location.bucket,
         listed.location.id,
         bigint(listed.size),
@@ -533,13 +533,13 @@ impl Core {
     /// The form and the hash of the body of a message that an owner has already.
     async fn stored_body(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
     ) -> StoreResult<Option<(Body, Vec<u8>)>> {
-        let Some(ListedMessage { location, .. }) = self.find(COMMIT, account, id).await? else {
+        let Some(ListedMessage { location, .. }) = self.find(COMMIT, folder, id).await? else {
             return Ok(None);
         };
-        let hash = self.hash_of(COMMIT, account, location).await?;
+        let hash = self.hash_of(COMMIT, folder, location).await?;
         Ok(hash.map(|hash| (location.body, hash)))
     }
 

@@ -2,17 +2,17 @@
 
 use std::str::FromStr;
 
-use cassmail_mail::{AccountId, Address, MessageId, SurrogateSize, Uidl};
+use cassmail_mail::{Address, FolderKey, MessageId, SurrogateSize, Uidl};
 use cassmail_store::encoding::Decoder;
 
 use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::queue::encoding::{put_message, take_message};
 use crate::queue::log::AcceptedMessage;
 
-/// A listing row that is still to be written, and its account.
+/// A listing row that is still to be written, and its mail folder.
 #[derive(Debug, Clone)]
 pub(crate) struct Share {
-    pub(crate) account: AccountId,
+    pub(crate) folder: FolderKey,
     pub(crate) listed: ListedMessage,
 }
 
@@ -63,7 +63,7 @@ pub(crate) fn encode(message: &SpoolRecord) -> Vec<u8> {
     }
 
     for share in &message.shares {
-        record.extend_from_slice(&share.account.to_key());
+        record.extend_from_slice(&share.folder.to_key());
         record.extend_from_slice(&share.listed.location.bucket.to_key());
         record.extend_from_slice(&share.listed.size.to_be_bytes());
         let recipient = share.listed.recipient.as_ref().map(Address::to_string);
@@ -98,7 +98,7 @@ pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
     };
     let mut shares = Vec::new();
     while !rest.is_empty() {
-        let account = AccountId::from_key(array(&mut rest)?);
+        let folder = FolderKey::from_key(array(&mut rest)?);
         let bucket = MessageId::from_key(array(&mut rest)?);
         let size = u64::from_be_bytes(array(&mut rest)?);
         let recipient = parse_if_any(take_text(&mut rest)?)?;
@@ -114,7 +114,7 @@ pub(crate) fn decode(id: MessageId, record: &[u8]) -> Option<SpoolRecord> {
             recipient,
             uidl,
         };
-        shares.push(Share { account, listed });
+        shares.push(Share { folder, listed });
     }
 
     Some(SpoolRecord {
@@ -181,7 +181,7 @@ fn array<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
 
 #[cfg(test)]
 mod tests {
-    use cassmail_mail::{IdMinter, NodeId, UnixTime};
+    use cassmail_mail::{AccountId, IdMinter, NodeId, UnixTime};
 
     use super::*;
     use crate::queue::log::tests::message as queued;
@@ -196,7 +196,7 @@ mod tests {
             shared: true,
         };
         let share = |name: &str, uidl: Option<&str>| Share {
-            account: AccountId::of(&name.parse().unwrap(), 1),
+            folder: AccountId::of(&name.parse().unwrap(), 1).inbox(),
             listed: ListedMessage {
                 location: MessageLocation { id, bucket, body },
                 size: 1234,

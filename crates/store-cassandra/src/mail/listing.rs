@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl};
+use cassmail_mail::{Address, FolderKey, MaildropEntry, MessageId, SurrogateSize, Uidl};
 use cassmail_store::StoreResult;
 use scylla::value::CqlTimeuuid;
 
@@ -43,7 +43,7 @@ pub(crate) struct ListedMessage {
     pub(crate) uidl: Option<Uidl>,
 }
 
-/// Where a message of an account is.
+/// Where a message of a mail folder is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MessageLocation {
     pub(crate) id: MessageId,
@@ -68,32 +68,35 @@ pub(crate) enum Body {
 }
 
 impl Core {
-    /// Lists the messages of an account, in the order of their IDs, and remembers their locations.
+    /// Lists the messages of a folder, in the order of their IDs, and remembers their locations.
     pub(crate) async fn list(
         self: &Arc<Self>,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
     ) -> StoreResult<Vec<ListedMessage>> {
-        let directory = self.directory(verb, account).await?;
-        if !self.exists(verb, account, directory.lifecycle).await? {
+        let directory = self.directory(verb, folder).await?;
+        if !self
+            .exists(verb, folder.account_of_inbox(), directory.lifecycle)
+            .await?
+        {
             return Ok(Vec::new());
         }
-        self.list_directory(verb, account, &directory).await
+        self.list_directory(verb, folder, &directory).await
     }
 
-    /// [`Core::list`] for an existing account whose directory was read.
+    /// [`Core::list`] for a folder whose account exists, and whose directory was read.
     pub(crate) async fn list_directory(
         self: &Arc<Self>,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         directory: &BucketDirectory,
     ) -> StoreResult<Vec<ListedMessage>> {
-        self.spread_buckets(account, directory);
-        let listed = self.list_buckets(verb, account, directory).await?;
+        self.spread_buckets(folder, directory);
+        let listed = self.list_buckets(verb, folder, directory).await?;
         let locations: Arc<[MessageLocation]> =
             listed.iter().map(|listed| listed.location).collect();
-        self.consider_empty(account, directory, &locations);
-        self.locations.remember(account, locations);
+        self.consider_empty(folder, directory, &locations);
+        self.locations.remember(folder, locations);
         Ok(listed)
     }
 
@@ -101,12 +104,12 @@ impl Core {
     pub(crate) async fn list_buckets(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         directory: &BucketDirectory,
     ) -> StoreResult<Vec<ListedMessage>> {
         let mut reads = Vec::new();
         for bucket in &directory.buckets {
-            reads.push(self.list_bucket_rows(verb, account, bucket.id));
+            reads.push(self.list_bucket_rows(verb, folder, bucket.id));
         }
         let rows = try_run_all(MAX_CONCURRENT_READS, reads).await?;
         let mut listed: Vec<_> = rows.into_iter().flatten().collect();
@@ -117,10 +120,10 @@ impl Core {
     pub(super) async fn list_bucket_rows(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
     ) -> StoreResult<Vec<ListedMessage>> {
-        let key = row![account, bucket];
+        let key = row![folder, bucket];
         let rows = self
             .session
             .read::<ListingCells>(verb, Cql::ListBucket, key.clone());
@@ -145,11 +148,11 @@ impl Core {
         &self,
         profile: ConsistencyProfile,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
         id: MessageId,
     ) -> StoreResult<Option<ListedMessage>> {
-        let key = row![account, bucket, id];
+        let key = row![folder, bucket, id];
         let rows = self
             .session
             .read_at::<ListingCells>(profile, verb, Cql::ReadRow, key);
@@ -157,22 +160,25 @@ impl Core {
         Ok(decode_all(verb, bucket, whole)?.pop())
     }
 
-    /// Finds a message in any of its account's buckets.
+    /// Finds a message in any of its folder's buckets.
     pub(crate) async fn find(
         &self,
         verb: Verb,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
     ) -> StoreResult<Option<ListedMessage>> {
-        let directory = self.directory(verb, account).await?;
-        if !self.exists(verb, account, directory.lifecycle).await? {
+        let directory = self.directory(verb, folder).await?;
+        if !self
+            .exists(verb, folder.account_of_inbox(), directory.lifecycle)
+            .await?
+        {
             return Ok(None);
         }
 
         for buckets in likely_first(&directory.buckets, id).chunks(MAX_CONCURRENT_READS) {
             let mut reads = Vec::with_capacity(buckets.len());
             for &bucket in buckets {
-                reads.push(self.listed_at(ConsistencyProfile::Read, verb, account, bucket, id));
+                reads.push(self.listed_at(ConsistencyProfile::Read, verb, folder, bucket, id));
             }
             let found = try_run_all(MAX_CONCURRENT_READS, reads).await?;
             if let Some(found) = found.into_iter().flatten().next() {
@@ -185,20 +191,20 @@ impl Core {
     /// Proposes buckets without a row to leave the directory.
     fn consider_empty(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         directory: &BucketDirectory,
         locations: &[MessageLocation],
     ) {
         let buckets = &directory.buckets;
         if buckets.len() > 1 {
             let full: BTreeSet<_> = locations.iter().map(|location| location.bucket).collect();
-            self.consider(account, buckets, |bucket| !full.contains(&bucket));
+            self.consider(folder, buckets, |bucket| !full.contains(&bucket));
         }
     }
 
     /// Whether a bucket has a row on any replica.
-    pub(crate) async fn has_row(&self, account: AccountId, bucket: MessageId) -> StoreResult<bool> {
-        let key = row![account, bucket];
+    pub(crate) async fn has_row(&self, folder: FolderKey, bucket: MessageId) -> StoreResult<bool> {
+        let key = row![folder, bucket];
         let verb = "search for rows of a bucket";
         let rows = self.session.read_at::<ListingCells>(
             ConsistencyProfile::Proof,
@@ -211,7 +217,7 @@ impl Core {
 
     /// Lists buckets again that are not known to be listed everywhere, unless a data center is
     /// away.
-    fn spread_buckets(self: &Arc<Self>, account: AccountId, directory: &BucketDirectory) {
+    fn spread_buckets(self: &Arc<Self>, folder: FolderKey, directory: &BucketDirectory) {
         if self.session.breaker.is_degraded() {
             return;
         }
@@ -223,7 +229,7 @@ impl Core {
                 let deadline = core.session.deadline(CHANGE_TIMEOUT);
                 let verb = "list a bucket in all data centers";
                 let how = (deadline, Fallback::Refused);
-                core.spread_bucket(verb, how, account, bucket).await
+                core.spread_bucket(verb, how, folder, bucket).await
             });
         }
     }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use parking_lot::Mutex;
 
 use super::listing::MessageLocation;
@@ -18,8 +18,8 @@ const MAX_PINNED_LOCATIONS: usize = 2_000_000;
 pub(crate) struct LocationCache(Mutex<CacheState>);
 
 struct CacheState {
-    /// The number of open sessions of each account that has any.
-    pins: HashMap<AccountId, usize>,
+    /// The number of open sessions of each mail folder that has any.
+    pins: HashMap<FolderKey, usize>,
     pinned: Listings,
     unpinned: Listings,
 }
@@ -27,9 +27,9 @@ struct CacheState {
 /// Listings with a limited number of messages in all. The oldest listing makes room.
 #[derive(Default)]
 struct Listings {
-    mailboxes: HashMap<AccountId, Listing>,
-    /// The accounts in the order of eviction, the oldest listing first.
-    order: BTreeMap<u64, AccountId>,
+    mailboxes: HashMap<FolderKey, Listing>,
+    /// The folders in the order of eviction, the oldest listing first.
+    order: BTreeMap<u64, FolderKey>,
     next_turn: u64,
     count: usize,
     capacity: usize,
@@ -40,14 +40,14 @@ struct Listing {
     turn: u64,
 }
 
-/// Stands for an open session of an account.
+/// Stands for an open session in a mail folder.
 pub(crate) struct LocationPin {
     cache: Arc<LocationCache>,
-    account: AccountId,
+    folder: FolderKey,
 }
 
 impl LocationCache {
-    /// `capacity` is the number of locations of accounts without a session.
+    /// `capacity` is the number of locations of folders without a session.
     pub(crate) fn new(capacity: usize) -> Arc<Self> {
         Arc::new(Self(Mutex::new(CacheState {
             pins: HashMap::new(),
@@ -56,20 +56,20 @@ impl LocationCache {
         })))
     }
 
-    /// Keeps the following listings of an account until the pin is dropped.
-    pub(crate) fn pin(self: &Arc<Self>, account: AccountId) -> LocationPin {
+    /// Keeps the following listings of a folder until the pin is dropped.
+    pub(crate) fn pin(self: &Arc<Self>, folder: FolderKey) -> LocationPin {
         let mut state = self.0.lock();
-        state.unpinned.forget(account);
-        *state.pins.entry(account).or_default() += 1;
+        state.unpinned.forget(folder);
+        *state.pins.entry(folder).or_default() += 1;
         LocationPin {
             cache: Arc::clone(self),
-            account,
+            folder,
         }
     }
 
     /// Where a message is: two locations if it is in two buckets.
-    pub(crate) fn of(&self, account: AccountId, id: MessageId) -> Vec<MessageLocation> {
-        let Some(locations) = self.all_of(account) else {
+    pub(crate) fn of(&self, folder: FolderKey, id: MessageId) -> Vec<MessageLocation> {
+        let Some(locations) = self.all_of(folder) else {
             return Vec::new();
         };
         let start = locations.partition_point(|location| location.id < id);
@@ -79,57 +79,57 @@ impl LocationCache {
         same.copied().collect()
     }
 
-    fn all_of(&self, account: AccountId) -> Option<Arc<[MessageLocation]>> {
+    fn all_of(&self, folder: FolderKey) -> Option<Arc<[MessageLocation]>> {
         let mut state = self.0.lock();
-        let listing = state.listings_for(account).mailboxes.get(&account)?;
+        let listing = state.listings_for(folder).mailboxes.get(&folder)?;
         Some(Arc::clone(&listing.locations))
     }
 
-    pub(crate) fn remember(&self, account: AccountId, locations: Arc<[MessageLocation]>) {
+    pub(crate) fn remember(&self, folder: FolderKey, locations: Arc<[MessageLocation]>) {
         self.0
             .lock()
-            .listings_for(account)
-            .remember(account, locations);
+            .listings_for(folder)
+            .remember(folder, locations);
     }
 
     /// Forgets removed messages, which have to be sorted. Returns the buckets that still have
     /// messages; none if the mailbox is not remembered.
     pub(crate) fn drop_all(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         gone: &[MessageLocation],
     ) -> Option<BTreeSet<MessageId>> {
-        let locations = self.all_of(account)?;
+        let locations = self.all_of(folder)?;
         let left = locations
             .iter()
             .filter(|location| gone.binary_search(location).is_err());
         let left: Arc<[MessageLocation]> = left.copied().collect();
         let buckets = left.iter().map(|location| location.bucket).collect();
-        self.remember(account, left);
+        self.remember(folder, left);
         Some(buckets)
     }
 
-    pub(crate) fn forget(&self, account: AccountId) {
-        self.0.lock().listings_for(account).forget(account);
+    pub(crate) fn forget(&self, folder: FolderKey) {
+        self.0.lock().listings_for(folder).forget(folder);
     }
 }
 
 impl Drop for LocationPin {
     fn drop(&mut self) {
         let mut state = self.cache.0.lock();
-        match state.pins.get_mut(&self.account) {
+        match state.pins.get_mut(&self.folder) {
             Some(sessions @ 2..) => *sessions -= 1,
             _ => {
-                state.pins.remove(&self.account);
-                state.pinned.forget(self.account);
+                state.pins.remove(&self.folder);
+                state.pinned.forget(self.folder);
             }
         }
     }
 }
 
 impl CacheState {
-    fn listings_for(&mut self, account: AccountId) -> &mut Listings {
-        if self.pins.contains_key(&account) {
+    fn listings_for(&mut self, folder: FolderKey) -> &mut Listings {
+        if self.pins.contains_key(&folder) {
             &mut self.pinned
         } else {
             &mut self.unpinned
@@ -145,8 +145,8 @@ impl Listings {
         }
     }
 
-    fn remember(&mut self, account: AccountId, locations: Arc<[MessageLocation]>) {
-        self.forget(account);
+    fn remember(&mut self, folder: FolderKey, locations: Arc<[MessageLocation]>) {
+        self.forget(folder);
         if locations.is_empty() || locations.len() > self.capacity {
             return;
         }
@@ -160,12 +160,12 @@ impl Listings {
         let turn = self.next_turn;
         self.next_turn += 1;
         self.count += locations.len();
-        self.order.insert(turn, account);
-        self.mailboxes.insert(account, Listing { locations, turn });
+        self.order.insert(turn, folder);
+        self.mailboxes.insert(folder, Listing { locations, turn });
     }
 
-    fn forget(&mut self, account: AccountId) {
-        if let Some(Listing { locations, turn }) = self.mailboxes.remove(&account) {
+    fn forget(&mut self, folder: FolderKey) {
+        if let Some(Listing { locations, turn }) = self.mailboxes.remove(&folder) {
             self.count -= locations.len();
             self.order.remove(&turn);
         }
@@ -174,7 +174,7 @@ impl Listings {
 
 #[cfg(test)]
 mod tests {
-    use cassmail_mail::{IdMinter, NodeId, UnixTime};
+    use cassmail_mail::{AccountId, IdMinter, NodeId, UnixTime};
 
     use super::*;
     use crate::mail::listing::Body;
@@ -190,50 +190,50 @@ mod tests {
         (0..count).map(location).collect()
     }
 
-    fn account(n: u64) -> AccountId {
-        AccountId::of(&"alice@example.org".parse().unwrap(), n)
+    fn folder(n: u64) -> FolderKey {
+        AccountId::of(&"alice@example.org".parse().unwrap(), n).inbox()
     }
 
     #[test]
     fn a_cached_location_is_found_until_its_message_is_removed() {
         let cache = LocationCache::new(100);
         let three = locations(3);
-        cache.remember(account(1), Arc::clone(&three));
-        assert_eq!(cache.of(account(1), three[1].id), [three[1]]);
-        let left = cache.drop_all(account(1), &three[..2]);
+        cache.remember(folder(1), Arc::clone(&three));
+        assert_eq!(cache.of(folder(1), three[1].id), [three[1]]);
+        let left = cache.drop_all(folder(1), &three[..2]);
         assert_eq!(left, Some([three[2].bucket].into()));
-        assert_eq!(cache.of(account(1), three[1].id), []);
-        assert_eq!(cache.of(account(1), three[2].id), [three[2]]);
-        assert_eq!(cache.of(account(2), three[2].id), []);
-        assert_eq!(cache.drop_all(account(2), &three[..]), None);
-        assert_eq!(cache.drop_all(account(1), &three[..]), Some([].into()));
-        assert_eq!(cache.drop_all(account(1), &three[..]), None);
+        assert_eq!(cache.of(folder(1), three[1].id), []);
+        assert_eq!(cache.of(folder(1), three[2].id), [three[2]]);
+        assert_eq!(cache.of(folder(2), three[2].id), []);
+        assert_eq!(cache.drop_all(folder(2), &three[..]), None);
+        assert_eq!(cache.drop_all(folder(1), &three[..]), Some([].into()));
+        assert_eq!(cache.drop_all(folder(1), &three[..]), None);
     }
 
     #[test]
     fn the_oldest_listing_is_forgotten_first() {
         let cache = LocationCache::new(10);
         for n in 1..=3 {
-            cache.remember(account(n), locations(4));
+            cache.remember(folder(n), locations(4));
         }
         let id = locations(1)[0].id;
-        assert_eq!(cache.of(account(1), id).len(), 0);
-        assert_eq!(cache.of(account(2), id).len(), 1);
-        assert_eq!(cache.of(account(3), id).len(), 1);
-        cache.remember(account(4), locations(11));
-        assert_eq!(cache.of(account(4), id).len(), 0);
+        assert_eq!(cache.of(folder(1), id).len(), 0);
+        assert_eq!(cache.of(folder(2), id).len(), 1);
+        assert_eq!(cache.of(folder(3), id).len(), 1);
+        cache.remember(folder(4), locations(11));
+        assert_eq!(cache.of(folder(4), id).len(), 0);
     }
 
     #[test]
     fn a_listing_stays_exactly_until_the_last_session_of_its_account_ends() {
         let cache = LocationCache::new(10);
         let listing = locations(40);
-        let sessions = [cache.pin(account(1)), cache.pin(account(1))];
-        cache.remember(account(1), Arc::clone(&listing));
+        let sessions = [cache.pin(folder(1)), cache.pin(folder(1))];
+        cache.remember(folder(1), Arc::clone(&listing));
 
         for session in sessions {
-            cache.remember(account(2), locations(10));
-            assert_eq!(cache.of(account(1), listing[7].id), [listing[7]]);
+            cache.remember(folder(2), locations(10));
+            assert_eq!(cache.of(folder(1), listing[7].id), [listing[7]]);
             drop(session);
         }
 

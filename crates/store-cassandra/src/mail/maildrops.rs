@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId, Removed};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
     BodyReader, ErrorKind, ListingPin, MailboxView, Maildrops, MessageWriter, Reason, StoreError,
@@ -49,20 +49,20 @@ impl Maildrops for Cassandra {
         })
     }
 
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.list_from(account, MailboxView::default())
+    fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
+        self.list_from(folder, MailboxView::default())
     }
 
     fn list_from(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         view: MailboxView,
     ) -> StoreFuture<'_, Vec<MaildropEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(LIST)?;
             let mut listed = match view.content::<BucketDirectory>() {
-                Some(directory) => self.core.list_directory(LIST, account, directory).await?,
-                None => self.core.list(LIST, account).await?,
+                Some(directory) => self.core.list_directory(LIST, folder, directory).await?,
+                None => self.core.list(LIST, folder).await?,
             };
             // A message can be listed in two buckets.
             listed.dedup_by_key(|listed| listed.location.id);
@@ -70,25 +70,25 @@ impl Maildrops for Cassandra {
         })
     }
 
-    fn pin_listing(&self, account: AccountId) -> Option<ListingPin> {
-        Some(Box::new(self.core.locations.pin(account)))
+    fn pin_listing(&self, folder: FolderKey) -> Option<ListingPin> {
+        Some(Box::new(self.core.locations.pin(folder)))
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
+    fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(OPEN)?;
-            self.core.open(account, id).await
+            self.core.open(folder, id).await
         })
     }
 
     fn remove(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         self.core.carry_out(REMOVE, move |core| async move {
-            core.remove(account, ids, None, timeout).await
+            core.remove(folder, ids, None, timeout).await
         })
     }
 }
@@ -105,7 +105,7 @@ impl Core {
     /// Removes messages: with times into the trash, else permanently.
     pub(super) async fn remove(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         mut ids: Vec<MessageId>,
         trash: Option<TrashTimes>,
         timeout: Timeout,
@@ -115,21 +115,21 @@ impl Core {
         ids.sort_unstable();
         ids.dedup();
 
-        let locations = self.locations_of(account, &ids).await?;
+        let locations = self.locations_of(folder, &ids).await?;
         let buckets = by_bucket(&locations);
         match trash {
             Some(times) => {
-                let moved = self.move_rows(account, &ids, &locations, times, deadline);
+                let moved = self.move_rows(folder, &ids, &locations, times, deadline);
                 Box::pin(moved).await?;
             }
-            None => self.drop_rows(account, &buckets, deadline).await?,
+            None => self.drop_rows(folder, &buckets, deadline).await?,
         }
 
-        let others = self.locations.drop_all(account, &locations);
+        let others = self.locations.drop_all(folder, &locations);
         if trash.is_none() {
-            self.drop_bodies(account, locations);
+            self.drop_bodies(folder, locations);
         }
-        self.retire_emptied(account, &buckets, others);
+        self.retire_emptied(folder, &buckets, others);
         Ok(Removed::asserted_removed(count))
     }
 
@@ -138,7 +138,7 @@ impl Core {
     /// is known.
     fn retire_emptied(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         removed: &BTreeMap<MessageId, Vec<MessageLocation>>,
         others: Option<BTreeSet<MessageId>>,
     ) {
@@ -147,10 +147,10 @@ impl Core {
         };
         if let Some(others) = others {
             let older = removed.keys().copied().filter(|&bucket| bucket < newest);
-            self.consider_emptied(account, older.filter(|bucket| !others.contains(bucket)));
+            self.consider_emptied(folder, older.filter(|bucket| !others.contains(bucket)));
         }
         if self.current_buckets.rotation.leaves_behind(locations.len()) {
-            self.in_background(move |core| async move { core.leave(account, newest).await });
+            self.in_background(move |core| async move { core.leave(folder, newest).await });
         }
     }
 
@@ -158,16 +158,16 @@ impl Core {
     /// a location is gone.
     async fn locations_of(
         self: &Arc<Self>,
-        account: AccountId,
+        folder: FolderKey,
         ids: &[MessageId],
     ) -> StoreResult<Vec<MessageLocation>> {
         let mut locations = Vec::with_capacity(ids.len());
         let mut is_listed = false;
         for &id in ids {
-            let mut found = self.locations.of(account, id);
+            let mut found = self.locations.of(folder, id);
             if found.is_empty() && !is_listed {
                 is_listed = true;
-                let listed = self.list(REMOVE, account).await?;
+                let listed = self.list(REMOVE, folder).await?;
                 let all = listed.into_iter().map(|listed| listed.location);
                 let wanted = all.filter(|location| ids.binary_search(&location.id).is_ok());
                 locations.extend(wanted);
@@ -184,14 +184,14 @@ impl Core {
     /// Removes rows and inline bodies: this is what the receipt confirms.
     async fn drop_rows(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         buckets: &BTreeMap<MessageId, Vec<MessageLocation>>,
         deadline: Deadline,
     ) -> StoreResult<()> {
         let portions = buckets
             .values()
             .flat_map(|all| all.chunks(MAX_REMOVALS_PER_BATCH));
-        let changes = portions.map(|portion| drops(account, portion)).collect();
+        let changes = portions.map(|portion| drops(folder, portion)).collect();
         self.send_removals(changes, deadline).await
     }
 
@@ -225,7 +225,7 @@ impl Core {
     }
 
     /// Deletes the body chunks in the background. Call it after the message rows are gone.
-    fn drop_bodies(self: &Arc<Self>, account: AccountId, locations: Vec<MessageLocation>) {
+    fn drop_bodies(self: &Arc<Self>, folder: FolderKey, locations: Vec<MessageLocation>) {
         let chunked: Vec<_> = locations
             .into_iter()
             .filter(|location| location.body != Body::Inline)
@@ -233,19 +233,17 @@ impl Core {
         if chunked.is_empty() {
             return;
         }
-        self.in_background(
-            move |core| async move { core.drop_bodies_now(account, &chunked).await },
-        );
+        self.in_background(move |core| async move { core.drop_bodies_now(folder, &chunked).await });
     }
 
     pub(super) async fn drop_bodies_now(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         locations: &[MessageLocation],
     ) -> StoreResult<()> {
         let mut drops = Vec::new();
         for &location in locations {
-            drops.push(self.drop_body(account, location));
+            drops.push(self.drop_body(folder, location));
         }
         let dropped = run_each(MAX_CONCURRENT_BODY_DELETIONS, drops).await;
         dropped.into_iter().collect()
@@ -253,7 +251,7 @@ impl Core {
 
     pub(crate) async fn drop_body(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         location: MessageLocation,
     ) -> StoreResult<()> {
         let id = location.id;
@@ -268,19 +266,19 @@ impl Core {
                 blob,
                 count,
                 shared: true,
-            } => self.drop_share(BODIES, account, id, blob, count).await,
+            } => self.drop_share(BODIES, folder, id, blob, count).await,
         }
     }
 
     /// Opens a newer bucket if `bucket` is the newest one, so that no more mail goes into it.
-    async fn leave(&self, account: AccountId, bucket: MessageId) -> StoreResult<()> {
+    async fn leave(&self, folder: FolderKey, bucket: MessageId) -> StoreResult<()> {
         const LEAVE: Verb = "open a bucket";
-        let mut directory = self.directory(LEAVE, account).await?;
+        let mut directory = self.directory(LEAVE, folder).await?;
         let newest = directory.buckets.last();
         if newest.is_some_and(|newest| newest.id == bucket) {
             let deadline = self.session.deadline(CHANGE_TIMEOUT);
             let how = (deadline, Fallback::Refused);
-            let id = self.open_bucket(LEAVE, how, account, Some(bucket)).await?;
+            let id = self.open_bucket(LEAVE, how, folder, Some(bucket)).await?;
             directory.buckets.push(Bucket {
                 id,
                 everywhere: true,
@@ -288,38 +286,38 @@ impl Core {
             });
         }
 
-        self.current_buckets.forget(account);
-        self.consider_left(account, bucket, &directory.buckets);
+        self.current_buckets.forget(folder);
+        self.consider_left(folder, bucket, &directory.buckets);
         Ok(())
     }
 
-    /// Empties the mailbox of a removed account. What is written later is left to a scrub.
-    pub(crate) async fn empty(self: &Arc<Self>, account: AccountId) -> StoreResult<()> {
+    /// Empties a mail folder of a removed account. What is written later is left to a scrub.
+    pub(crate) async fn empty(self: &Arc<Self>, folder: FolderKey) -> StoreResult<()> {
         const EMPTY: Verb = "empty the mailbox of a removed account";
         let deadline = self
             .session
             .deadline(Timeout(std::time::Duration::from_mins(10)));
 
-        let directory = self.directory(EMPTY, account).await?;
-        let listed = self.list_buckets(EMPTY, account, &directory).await?;
+        let directory = self.directory(EMPTY, folder).await?;
+        let listed = self.list_buckets(EMPTY, folder, &directory).await?;
         let locations: Vec<_> = listed.into_iter().map(|listed| listed.location).collect();
 
-        self.drop_rows(account, &by_bucket(&locations), deadline)
+        self.drop_rows(folder, &by_bucket(&locations), deadline)
             .await?;
-        self.drop_bodies(account, locations);
+        self.drop_bodies(folder, locations);
 
         for bucket in directory.buckets {
             let at = Micros::of(bucket.id).plus(1);
-            let change = vec![(Cql::DropBucket, row![at, account, bucket.id])];
+            let change = vec![(Cql::DropBucket, row![at, folder, bucket.id])];
             self.session.change(EMPTY, deadline, change).await?;
         }
-        self.drop_trash(account).await
+        self.drop_trash(folder).await
     }
 
-    /// Drops what is remembered of an account's mailbox.
-    pub(crate) fn forget(&self, account: AccountId) {
-        self.locations.forget(account);
-        self.current_buckets.forget(account);
+    /// Drops what is remembered of a mail folder.
+    pub(crate) fn forget(&self, folder: FolderKey) {
+        self.locations.forget(folder);
+        self.current_buckets.forget(folder);
     }
 }
 
@@ -334,11 +332,11 @@ pub(super) fn by_bucket(
 }
 
 /// The statements that remove messages of one bucket: one mutation.
-pub(crate) fn drops(account: AccountId, locations: &[MessageLocation]) -> CqlChange {
+pub(crate) fn drops(folder: FolderKey, locations: &[MessageLocation]) -> CqlChange {
     let mut change = Vec::with_capacity(locations.len() * 2);
     for location in locations {
         let at = Micros::of(location.id).plus(1);
-        let key = || row![at, account, location.bucket, location.id];
+        let key = || row![at, folder, location.bucket, location.id];
         change.push((Cql::DropRow, key()));
         // A small shared body may have replaced an inline copy whose write was uncertain.
         if let Body::Inline

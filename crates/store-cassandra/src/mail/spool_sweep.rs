@@ -235,8 +235,7 @@ impl Core {
         self.put_row(SWEEP, deadline, share).await?;
         // A sweep is always late: the bucket may have been retired since it was chosen.
         let bucket = share.listed.location.bucket;
-        self.list_again(SWEEP, deadline, share.account, bucket)
-            .await
+        self.list_again(SWEEP, deadline, share.folder, bucket).await
     }
 
     /// Returns false if this node must not send the message. The record then stays undone, for the

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId, Removed, UnixTime};
+use cassmail_mail::{FolderKey, MessageId, Removed, UnixTime};
 use cassmail_store::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreFuture, StoreResult, Timeout, Usage};
 use scylla::value::CqlTimeuuid;
@@ -48,25 +48,25 @@ type TrashDirectory = BTreeMap<MessageId, BTreeMap<i64, Micros>>;
 impl Trash for Cassandra {
     fn trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         times: TrashTimes,
         timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         self.core.carry_out(REMOVE, move |core| async move {
-            core.remove(account, ids, Some(times), timeout).await
+            core.remove(folder, ids, Some(times), timeout).await
         })
     }
 
     fn list_trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         before: Option<TrashKey>,
         limit: usize,
     ) -> StoreFuture<'_, Vec<TrashEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(READ)?;
-            let mut directory = self.core.trash_directory(account).await?;
+            let mut directory = self.core.trash_directory(folder).await?;
             directory.retain(|&bucket, _| before.is_none_or(|key| bucket <= key.bucket));
 
             let mut entries = Vec::new();
@@ -75,7 +75,7 @@ impl Trash for Cassandra {
             {
                 let rows = self
                     .core
-                    .trashed(ConsistencyProfile::Read, account, bucket)
+                    .trashed(ConsistencyProfile::Read, folder, bucket)
                     .await?;
                 let newest_first = rows.into_values().rev().map(TrashEntry::from);
                 entries
@@ -88,7 +88,7 @@ impl Trash for Cassandra {
 
     fn open_trashed(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         key: TrashKey,
     ) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(async move {
@@ -96,17 +96,17 @@ impl Trash for Cassandra {
             let _guard = session.enter_limited(OPEN)?;
 
             let cells = session
-                .read(OPEN, Cql::ReadTrashed, row![account, key.bucket, key.id])
+                .read(OPEN, Cql::ReadTrashed, row![folder, key.bucket, key.id])
                 .await?
                 .pop()
                 .ok_or_else(|| StoreError::new(ErrorKind::Missing, OPEN))?;
             self.core
-                .open_unlisted(account, decode(key.bucket, cells)?.listed)
+                .open_unlisted(folder, decode(key.bucket, cells)?.listed)
                 .await
         })
     }
 
-    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, folder: FolderKey, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         Box::pin(async move {
             let _guard = self.core.session.enter(PURGE)?;
             let selection = match selection {
@@ -115,7 +115,7 @@ impl Trash for Cassandra {
                 }
                 other => other,
             };
-            self.core.purge(account, selection).await
+            self.core.purge(folder, selection).await
         })
     }
 }
@@ -124,7 +124,7 @@ impl Core {
     /// Moves messages into the trash. `ids` must be sorted; `locations` may cover only some.
     pub(super) async fn move_rows(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: &[MessageId],
         locations: &[MessageLocation],
         times: TrashTimes,
@@ -132,7 +132,7 @@ impl Core {
     ) -> StoreResult<()> {
         let mut reads = Vec::new();
         for bucket in by_bucket(locations).into_keys() {
-            reads.push(self.list_bucket_rows(REMOVE, account, bucket));
+            reads.push(self.list_bucket_rows(REMOVE, folder, bucket));
         }
         let mut rows = MovingRows::new();
         for row in try_run_all(MAX_CONCURRENT_REMOVALS, reads).await?.concat() {
@@ -142,7 +142,7 @@ impl Core {
         }
 
         // If this search fails, the rows that were found are still moved.
-        let search_result = self.add_moved(account, ids, times, &mut rows).await;
+        let search_result = self.add_moved(folder, ids, times, &mut rows).await;
 
         let keys: BTreeSet<_> = locations
             .iter()
@@ -157,9 +157,9 @@ impl Core {
         let mut moves = Vec::new();
         for bucket_keys in keys.chunk_by(|(bucket, _), (next_bucket, _)| bucket == next_bucket) {
             let (bucket, _) = bucket_keys[0];
-            directory_change.extend(list_day(account, bucket, expiry_day, now));
+            directory_change.extend(list_day(folder, bucket, expiry_day, now));
             for batch in bucket_keys.chunks(MAX_REMOVALS_PER_BATCH) {
-                moves.push(move_mutation(account, batch, &mut rows, times));
+                moves.push(move_mutation(folder, batch, &mut rows, times));
             }
         }
 
@@ -175,7 +175,7 @@ impl Core {
     /// from there, but not the trash entry.
     async fn add_moved(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: &[MessageId],
         times: TrashTimes,
         rows: &mut MovingRows,
@@ -188,14 +188,14 @@ impl Core {
             return Ok(());
         }
 
-        let mut directory = self.trash_directory(account).await?;
+        let mut directory = self.trash_directory(folder).await?;
         directory.retain(|_, days| days.keys().any(|day| day + 1 >= day_of(times.kept_until)));
         for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
             let mut buckets = directory.keys().rev();
             while !missing_ids.is_empty()
                 && let Some(&bucket) = buckets.next()
             {
-                let mut moved_rows = self.trashed(level, account, bucket).await?;
+                let mut moved_rows = self.trashed(level, folder, bucket).await?;
                 moved_rows.retain(|id, _| missing_ids.remove(id));
                 rows.extend(
                     moved_rows
@@ -218,7 +218,7 @@ impl Core {
             .unwrap_or_default()
     }
 
-    async fn purge(&self, account: AccountId, selection: Purge<'_>) -> StoreResult<Usage> {
+    async fn purge(&self, folder: FolderKey, selection: Purge<'_>) -> StoreResult<Usage> {
         // An administrator can make room even while a data center is unreachable.
         let (level, today) = match selection {
             Purge::Expired(now, _) => (ConsistencyProfile::Heal, Some(day_of(now))),
@@ -228,14 +228,14 @@ impl Core {
         };
 
         let mut total = Usage::default();
-        for (bucket, days) in self.trash_directory(account).await? {
+        for (bucket, days) in self.trash_directory(folder).await? {
             if today.is_some_and(|today| days.keys().all(|&day| day > today)) {
                 continue;
             }
 
             let mut locations = Vec::new();
             let mut days_in_use = BTreeSet::new();
-            for row in self.trashed(level, account, bucket).await?.into_values() {
+            for row in self.trashed(level, folder, bucket).await?.into_values() {
                 if selection.selects(row.listed.location.id, row.times) {
                     total = total.plus(Usage::of_one(row.listed.size));
                     locations.push(row.listed.location);
@@ -245,9 +245,9 @@ impl Core {
             }
 
             for batch in locations.chunks(MAX_REMOVALS_PER_BATCH) {
-                self.send_purge(purge_mutation(account, batch)).await?;
+                self.send_purge(purge_mutation(folder, batch)).await?;
                 // Awaited, so that a large purge leaves room for mail.
-                if let Err(error) = self.drop_bodies_now(account, batch).await {
+                if let Err(error) = self.drop_bodies_now(folder, batch).await {
                     tracing::warn!(?error, "could not delete a body, a scrub will");
                 }
             }
@@ -256,17 +256,17 @@ impl Core {
             let finished_days = days
                 .into_iter()
                 .filter(|(day, _)| Some(*day) < today && !days_in_use.contains(day));
-            let change = unlist_days(account, bucket, finished_days);
+            let change = unlist_days(folder, bucket, finished_days);
             self.send_purge(change).await?;
         }
         Ok(total)
     }
 
-    /// Deletes the trash of a removed account, with its directory.
-    pub(crate) async fn drop_trash(&self, account: AccountId) -> StoreResult<()> {
-        self.purge(account, Purge::All).await?;
-        for (bucket, days) in self.trash_directory(account).await? {
-            self.send_purge(unlist_days(account, bucket, days.into_iter()))
+    /// Deletes the trash of a folder of a removed account, with its directory.
+    pub(crate) async fn drop_trash(&self, folder: FolderKey) -> StoreResult<()> {
+        self.purge(folder, Purge::All).await?;
+        for (bucket, days) in self.trash_directory(folder).await? {
+            self.send_purge(unlist_days(folder, bucket, days.into_iter()))
                 .await?;
         }
         Ok(())
@@ -277,11 +277,11 @@ impl Core {
         self.session.change(PURGE, deadline, change).await
     }
 
-    async fn trash_directory(&self, account: AccountId) -> StoreResult<TrashDirectory> {
+    async fn trash_directory(&self, folder: FolderKey) -> StoreResult<TrashDirectory> {
         type DayCells = (i64, CqlTimeuuid, Option<bool>, Option<i64>);
         let rows = self
             .session
-            .read::<DayCells>(READ, Cql::ReadTrashDays, row![account])
+            .read::<DayCells>(READ, Cql::ReadTrashDays, row![folder])
             .await?;
 
         let mut directory = TrashDirectory::new();
@@ -299,11 +299,11 @@ impl Core {
     pub(crate) async fn trashed(
         &self,
         level: ConsistencyProfile,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
     ) -> StoreResult<BTreeMap<MessageId, TrashRow>> {
         self.session
-            .read_at(level, READ, Cql::ListTrashed, row![account, bucket])
+            .read_at(level, READ, Cql::ListTrashed, row![folder, bucket])
             .await?
             .into_iter()
             .map(|cells| decode(bucket, cells).map(|row| (row.listed.location.id, row)))
@@ -324,29 +324,24 @@ pub(crate) fn day_of(time: UnixTime) -> i64 {
 }
 
 /// The change that lists a bucket in the directory of the trash.
-pub(crate) fn list_day(
-    account: AccountId,
-    bucket: MessageId,
-    day: i64,
-    now: UnixTime,
-) -> CqlChange {
+pub(crate) fn list_day(folder: FolderKey, bucket: MessageId, day: i64, now: UnixTime) -> CqlChange {
     let at = Micros(bigint(now.as_micros()));
-    vec![(Cql::PutTrashDay, row![account, day, bucket, true, at])]
+    vec![(Cql::PutTrashDay, row![folder, day, bucket, true, at])]
 }
 
 fn unlist_days(
-    account: AccountId,
+    folder: FolderKey,
     bucket: MessageId,
     days: impl Iterator<Item = (i64, Micros)>,
 ) -> CqlChange {
-    days.map(|(day, at)| (Cql::DropTrashDay, row![at, account, day, bucket]))
+    days.map(|(day, at)| (Cql::DropTrashDay, row![at, folder, day, bucket]))
         .collect()
 }
 
 /// The mutation that deletes rows of one bucket, and writes a trash entry for each that it can take
 /// out of `rows`.
 fn move_mutation(
-    account: AccountId,
+    folder: FolderKey,
     keys: &[(MessageId, MessageId)],
     rows: &mut MovingRows,
     times: TrashTimes,
@@ -354,10 +349,10 @@ fn move_mutation(
     let mut change = CqlChange::new();
     for &(bucket, id) in keys {
         let at = Micros::of(id).plus(1);
-        change.push((Cql::DropRow, row![at, account, bucket, id]));
+        change.push((Cql::DropRow, row![at, folder, bucket, id]));
         if let Some(listed) = rows.remove(&(bucket, id)) {
             let entry = TrashRow { listed, times }.encode();
-            change.push((Cql::PutTrashed, row![account, bucket, id, entry, at]));
+            change.push((Cql::PutTrashed, row![folder, bucket, id, entry, at]));
         }
     }
     change
@@ -365,11 +360,11 @@ fn move_mutation(
 
 /// The mutation that deletes entries of one bucket. It deletes their rows once more: a repair may
 /// have brought a replica the entry without the tombstone.
-fn purge_mutation(account: AccountId, locations: &[MessageLocation]) -> CqlChange {
-    let mut change = drops(account, locations);
+fn purge_mutation(folder: FolderKey, locations: &[MessageLocation]) -> CqlChange {
+    let mut change = drops(folder, locations);
     for &MessageLocation { id, bucket, .. } in locations {
         let at = Micros::of(id).plus(2);
-        change.push((Cql::DropTrashed, row![at, account, bucket, id]));
+        change.push((Cql::DropTrashed, row![at, folder, bucket, id]));
     }
     change
 }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, EntryId, UnixTime};
+use cassmail_mail::{EntryId, FolderKey, UnixTime};
 use cassmail_store::queue::{Attempt, DueEntry, EntryState, StoredAttempt};
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
 
@@ -25,10 +25,10 @@ const POSTPONE: Verb = "postpone queue entries";
 const CONTROL: Verb = "change the queue entry";
 const RELEASE: Verb = "delete the body of a sent message";
 
-/// The ID that stands for the queue in the set of owners of a shared body. No account has this ID,
-/// since account IDs are UUIDs of version 8.
-pub(crate) fn queue_owner() -> AccountId {
-    AccountId::from_key([0xff; 16])
+/// The key that stands for the queue in the set of owners of a shared body. No mail folder has this
+/// key, since theirs are UUIDs of version 8.
+pub(crate) fn queue_owner() -> FolderKey {
+    FolderKey::from_key([0xff; 16])
 }
 
 impl Core {

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::StoreResult;
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
@@ -24,7 +24,7 @@ use crate::statements::Cql;
 /// Younger bodies are left alone.
 const MIN_BODY_AGE: Duration = Duration::from_hours(9 * 24);
 
-/// The length of an owner in the first chunk, in bytes: its account and bucket.
+/// The length of an owner in the first chunk, in bytes: its mail folder and bucket.
 pub(super) const OWNER_SIZE: usize = 32;
 
 type WalkCells = (i64, CqlTimeuuid, i16, Option<i64>);
@@ -186,20 +186,20 @@ impl Checker<'_> {
         let Some((count, owners)) = self.owners_of(chunk.blob).await? else {
             return Ok(ChunkState::Ownerless);
         };
-        for &(account, bucket) in &owners {
-            if self.owns(account, bucket, chunk).await?
+        for &(folder, bucket) in &owners {
+            if self.owns(folder, bucket, chunk).await?
                 || self
-                    .has_trashed(ConsistencyProfile::Read, account, bucket, chunk.blob)
+                    .has_trashed(ConsistencyProfile::Read, folder, bucket, chunk.blob)
                     .await?
             {
                 return Ok(ChunkState::Owned);
             }
         }
-        for &(account, bucket) in &owners {
+        for &(folder, bucket) in &owners {
             // In the order in which a row moves.
-            if self.owns_at_all(account, bucket, chunk.blob).await?
+            if self.owns_at_all(folder, bucket, chunk.blob).await?
                 || self
-                    .has_trashed(ConsistencyProfile::Proof, account, bucket, chunk.blob)
+                    .has_trashed(ConsistencyProfile::Proof, folder, bucket, chunk.blob)
                     .await?
             {
                 return Ok(ChunkState::Owned);
@@ -221,7 +221,7 @@ impl Checker<'_> {
     async fn is_queued(
         &self,
         blob: MessageId,
-        owners: &[(AccountId, MessageId)],
+        owners: &[(FolderKey, MessageId)],
     ) -> StoreResult<bool> {
         let named = owners.iter().find(|(owner, _)| *owner == queue_owner());
         let id = named.map_or(blob, |&(_, id)| id);
@@ -237,7 +237,7 @@ impl Checker<'_> {
     async fn owners_of(
         &self,
         blob: MessageId,
-    ) -> StoreResult<Option<(i16, Vec<(AccountId, MessageId)>)>> {
+    ) -> StoreResult<Option<(i16, Vec<(FolderKey, MessageId)>)>> {
         type Near = (Option<i16>, Option<Vec<u8>>);
         let session = &self.core.session;
         let near = session.read::<Near>(SCRUB, Cql::FindOwners, row![blob, 0_i16]);
@@ -265,11 +265,11 @@ impl Checker<'_> {
     }
 
     /// Looks quickly for the row: a body is written at the time of the message's ID.
-    async fn owns(&self, account: AccountId, bucket: MessageId, chunk: Chunk) -> StoreResult<bool> {
+    async fn owns(&self, folder: FolderKey, bucket: MessageId, chunk: Chunk) -> StoreResult<bool> {
         let Some((first, last)) = chunk.written_at.and_then(ids_of) else {
             return Ok(false);
         };
-        let key = row![account, bucket, first, last];
+        let key = row![folder, bucket, first, last];
         let session = &self.core.session;
         let read = session.read::<listing::ListingCells>(SCRUB, Cql::ReadMoment, key);
         let mut rows = read.await?.into_iter();
@@ -278,11 +278,11 @@ impl Checker<'_> {
 
     async fn owns_at_all(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
         blob: MessageId,
     ) -> StoreResult<bool> {
-        let key = row![account, bucket];
+        let key = row![folder, bucket];
         let session = &self.core.session;
         let read = session.read_at::<listing::ListingCells>(
             ConsistencyProfile::Proof,
@@ -297,11 +297,11 @@ impl Checker<'_> {
     async fn has_trashed(
         &self,
         level: ConsistencyProfile,
-        account: AccountId,
+        folder: FolderKey,
         bucket: MessageId,
         wanted: MessageId,
     ) -> StoreResult<bool> {
-        let rows = self.core.trashed(level, account, bucket).await?;
+        let rows = self.core.trashed(level, folder, bucket).await?;
         let mut bodies = rows.values().map(|row| row.listed.location.body);
         Ok(bodies.any(|body| matches!(body, Body::Chunks { blob, .. } if blob == wanted)))
     }
@@ -356,7 +356,7 @@ fn speaks_of(bucket: MessageId, cells: listing::ListingCells, blob: MessageId) -
 }
 
 /// None if there are no owners, or one is incomplete.
-fn decode(owners: &[u8]) -> Option<Vec<(AccountId, MessageId)>> {
+fn decode(owners: &[u8]) -> Option<Vec<(FolderKey, MessageId)>> {
     let (pairs, rest) = owners.as_chunks::<OWNER_SIZE>();
     if pairs.is_empty() || !rest.is_empty() {
         return None;
@@ -367,8 +367,8 @@ fn decode(owners: &[u8]) -> Option<Vec<(AccountId, MessageId)>> {
         half
     };
     let pairs = pairs.iter().map(|pair| {
-        let account = AccountId::from_key(half(pair, 0));
-        (account, MessageId::from_key(half(pair, 16)))
+        let folder = FolderKey::from_key(half(pair, 0));
+        (folder, MessageId::from_key(half(pair, 16)))
     });
     Some(pairs.collect())
 }
@@ -400,7 +400,7 @@ mod tests {
         let pair = [7; OWNER_SIZE];
         let owners = decode(&[pair, pair].concat()).unwrap();
         assert_eq!(owners.len(), 2);
-        assert_eq!(owners[0].0, AccountId::from_key([7; 16]));
+        assert_eq!(owners[0].0, FolderKey::from_key([7; 16]));
         assert!(decode(&[]).is_none());
         assert!(decode(&pair[1..]).is_none());
     }

@@ -1,6 +1,6 @@
 //! Checks directories of buckets: lists buckets everywhere, retires old ones, finishes removals.
 
-use cassmail_mail::{AccountId, Address, MessageId};
+use cassmail_mail::{AccountId, Address, FolderKey, MessageId};
 use cassmail_store::StoreResult;
 use cassmail_store::directory::AddressEntry;
 use scylla::value::CqlTimeuuid;
@@ -36,7 +36,7 @@ type DirectoryCells = (
 );
 
 struct ScannedDirectory {
-    account: AccountId,
+    folder: FolderKey,
     lifecycle: Option<Lifecycle>,
     buckets: Vec<ListedBucket>,
 }
@@ -57,7 +57,7 @@ struct DirectoryResult {
 
 enum DirectoryFix {
     /// List a bucket in every data center.
-    Spread(AccountId, Bucket),
+    Spread(FolderKey, Bucket),
     /// Write down that an account is gone.
     Settle(AccountId),
     /// Copy an account into its directory; counted as this.
@@ -65,7 +65,7 @@ enum DirectoryFix {
     /// Revoke the address mark of an account.
     Revoke(AccountId),
     /// Remove a bucket from its directory, at this time; counted as this.
-    Drop(AccountId, MessageId, Micros, Count),
+    Drop(FolderKey, MessageId, Micros, Count),
 }
 
 impl Run<'_> {
@@ -89,7 +89,7 @@ impl Run<'_> {
             }
             for fix in result.fixes {
                 match fix {
-                    DirectoryFix::Spread(account, bucket) => self.spread(account, bucket).await,
+                    DirectoryFix::Spread(folder, bucket) => self.spread(folder, bucket).await,
                     DirectoryFix::Settle(account) => self.settle(account).await,
                     DirectoryFix::Copy(account, count) => self.copy_account(account, count).await,
                     DirectoryFix::Revoke(account) => self.revoke_mark(account).await,
@@ -109,12 +109,12 @@ impl Run<'_> {
         Ok(slice.end)
     }
 
-    async fn spread(&mut self, account: AccountId, bucket: Bucket) {
+    async fn spread(&mut self, folder: FolderKey, bucket: Bucket) {
         if !self.may_fix() {
             return;
         }
         let how = (self.deadline(), Fallback::Refused);
-        let spread = self.core.spread_bucket(SCRUB, how, account, bucket).await;
+        let spread = self.core.spread_bucket(SCRUB, how, folder, bucket).await;
         if self.done(&spread) {
             self.report.add(Count::Spread, 1);
         }
@@ -154,14 +154,14 @@ impl Run<'_> {
     }
 
     async fn drop_bucket(&mut self, fix: DirectoryFix) {
-        let DirectoryFix::Drop(account, bucket, at, count) = fix else {
+        let DirectoryFix::Drop(folder, bucket, at, count) = fix else {
             return;
         };
-        let change = vec![(Cql::DropBucket, row![at, account, bucket])];
+        let change = vec![(Cql::DropBucket, row![at, folder, bucket])];
         if self.change(change).await {
             self.report.add(count, 1);
             if count == Count::Retired {
-                self.clear_suspicion(Suspicion::Bucket, &key_of(account, bucket))
+                self.clear_suspicion(Suspicion::Bucket, &key_of(folder, bucket))
                     .await;
             }
         }
@@ -171,13 +171,10 @@ impl Run<'_> {
 fn directories(rows: Vec<DirectoryCells>) -> Vec<ScannedDirectory> {
     let mut directories: Vec<ScannedDirectory> = Vec::new();
     for (_, uid, bucket, everywhere, lifecycle, written_at) in rows {
-        let account = AccountId::from_key(*uid.as_bytes());
-        if directories
-            .last()
-            .is_none_or(|last| last.account != account)
-        {
+        let folder = FolderKey::from_key(*uid.as_bytes());
+        if directories.last().is_none_or(|last| last.folder != folder) {
             directories.push(ScannedDirectory {
-                account,
+                folder,
                 lifecycle: None,
                 buckets: Vec::new(),
             });
@@ -202,8 +199,8 @@ fn directories(rows: Vec<DirectoryCells>) -> Vec<ScannedDirectory> {
     directories
 }
 
-fn key_of(account: AccountId, bucket: MessageId) -> Vec<u8> {
-    [account.to_key(), bucket.to_key()].concat()
+fn key_of(folder: FolderKey, bucket: MessageId) -> Vec<u8> {
+    [folder.to_key(), bucket.to_key()].concat()
 }
 
 impl Checker<'_> {
@@ -215,7 +212,7 @@ impl Checker<'_> {
             (Count::Listed, count),
             (Count::LargestDirectory, count),
         ];
-        let account = directory.account;
+        let account = directory.folder.account_of_inbox();
         match self.core.copy_state(SCRUB, account).await? {
             CopyState::Current => {}
             CopyState::Missing => result
@@ -250,11 +247,11 @@ impl Checker<'_> {
         directory: &ScannedDirectory,
         result: &mut DirectoryResult,
     ) -> StoreResult<()> {
-        let account = directory.account;
+        let folder = directory.folder;
         for &listing in &directory.buckets {
             let bucket = listing.bucket;
             if !listing.everywhere {
-                let finding = Finding::of_bucket(Count::Unspread, account, bucket);
+                let finding = Finding::of_bucket(Count::Unspread, folder, bucket);
                 result.findings.push(finding);
                 let listed_at = listing.written_at.map_or(Micros::of(bucket), Micros);
                 let bucket = Bucket {
@@ -262,17 +259,17 @@ impl Checker<'_> {
                     everywhere: false,
                     listed_at,
                 };
-                result.fixes.push(DirectoryFix::Spread(account, bucket));
+                result.fixes.push(DirectoryFix::Spread(folder, bucket));
             }
-            if self.is_to_be_looked_at(listing) && self.is_retirable(account, bucket).await? {
-                let finding = Finding::of_bucket(Count::Retirable, account, bucket);
+            if self.is_to_be_looked_at(listing) && self.is_retirable(folder, bucket).await? {
+                let finding = Finding::of_bucket(Count::Retirable, folder, bucket);
                 result.findings.push(finding);
-                let key = key_of(account, bucket);
+                let key = key_of(folder, bucket);
                 if self.suspect(Suspicion::Bucket, &key).await? == SuspicionState::Confirmed {
                     let at = Micros::of(bucket).plus(RETIRED_OFFSET_MICROS);
                     result
                         .fixes
-                        .push(DirectoryFix::Drop(account, bucket, at, Count::Retired));
+                        .push(DirectoryFix::Drop(folder, bucket, at, Count::Retired));
                 }
             }
         }
@@ -293,15 +290,15 @@ impl Checker<'_> {
 
     /// Whether a bucket gets no more mail, since there is a newer one, and has no row on any
     /// replica.
-    async fn is_retirable(&self, account: AccountId, bucket: MessageId) -> StoreResult<bool> {
+    async fn is_retirable(&self, folder: FolderKey, bucket: MessageId) -> StoreResult<bool> {
         let proof = self
             .core
-            .directory_at(ConsistencyProfile::Proof, SCRUB, account);
+            .directory_at(ConsistencyProfile::Proof, SCRUB, folder);
         let newest = proof.await?.buckets.last().map(|newest| newest.id);
         if newest.is_none_or(|newest| newest <= bucket) {
             return Ok(false);
         }
-        Ok(!self.core.has_row(account, bucket).await?)
+        Ok(!self.core.has_row(folder, bucket).await?)
     }
 
     /// Buckets of a removed account that have no rows left; the walk over the maildrops deletes
@@ -311,10 +308,10 @@ impl Checker<'_> {
         directory: &ScannedDirectory,
         result: &mut DirectoryResult,
     ) -> StoreResult<()> {
-        let account = directory.account;
+        let folder = directory.folder;
         for listing in &directory.buckets {
             let bucket = listing.bucket;
-            if self.core.has_row(account, bucket).await? {
+            if self.core.has_row(folder, bucket).await? {
                 continue;
             }
             result.counts.push((Count::Leftovers, 1));
@@ -322,7 +319,7 @@ impl Checker<'_> {
             let drop = (written_at.plus(1), Count::RemovedLeftovers);
             result
                 .fixes
-                .push(DirectoryFix::Drop(account, bucket, drop.0, drop.1));
+                .push(DirectoryFix::Drop(folder, bucket, drop.0, drop.1));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::StoreResult;
 use cassmail_store::encryption::{BodyDecryptor, KeyId, PieceError};
 use scylla::value::CqlTimeuuid;
@@ -56,7 +56,7 @@ type Octets = (Option<Vec<u8>>, Option<Vec<u8>>);
 
 /// A partition of the three tables.
 struct ScannedBucket {
-    account: AccountId,
+    folder: FolderKey,
     id: MessageId,
     rows: Vec<listing::ListingCells>,
     trash: Vec<TrashCells>,
@@ -76,17 +76,17 @@ struct BucketResult {
 /// A change that follows from a check.
 enum BucketFix {
     /// List a bucket again.
-    List(AccountId, MessageId),
+    List(FolderKey, MessageId),
     /// List a bucket in the directory of the trash, under a day.
-    ListTrash(AccountId, MessageId, i64),
+    ListTrash(FolderKey, MessageId, i64),
     /// Delete the trash of a removed account, of which a bucket has this many entries.
-    DropTrash(AccountId, u64),
+    DropTrash(FolderKey, u64),
     /// Write into a directory that its account exists.
-    Revive(AccountId),
+    Revive(FolderKey),
     /// Delete bodies without rows.
-    DropInlines(AccountId, Vec<MessageLocation>),
+    DropInlines(FolderKey, Vec<MessageLocation>),
     /// Delete what a removed account left.
-    Empty(AccountId, Vec<MessageLocation>),
+    Empty(FolderKey, Vec<MessageLocation>),
 }
 
 /// What is known about the account of a bucket.
@@ -158,41 +158,41 @@ impl Run<'_> {
 
     async fn fix(&mut self, fix: BucketFix) -> Result<(), ScrubError> {
         match fix {
-            BucketFix::List(account, bucket) => self.list_again(account, bucket).await,
-            BucketFix::ListTrash(account, bucket, day) => {
-                let change = trash::list_day(account, bucket, day, self.core.clock().wall());
+            BucketFix::List(folder, bucket) => self.list_again(folder, bucket).await,
+            BucketFix::ListTrash(folder, bucket, day) => {
+                let change = trash::list_day(folder, bucket, day, self.core.clock().wall());
                 if self.change(change).await {
                     self.report.add(Count::ListedAgain, 1);
                 }
                 Ok(())
             }
-            BucketFix::DropTrash(account, entries) => {
-                let dropped = self.core.drop_trash(account).await;
+            BucketFix::DropTrash(folder, entries) => {
+                let dropped = self.core.drop_trash(folder).await;
                 if self.done(&dropped) {
                     self.report.add(Count::RemovedLeftovers, entries);
                 }
                 Ok(())
             }
-            BucketFix::Revive(account) => {
+            BucketFix::Revive(folder) => {
                 let at = Micros(i64::from(Lifecycle::Settled.number()));
-                let row = row![account, Lifecycle::Settled.number(), at];
+                let row = row![folder, Lifecycle::Settled.number(), at];
                 if self.change(vec![(Cql::PutMailboxLifecycle, row)]).await {
                     self.report.add(Count::Revived, 1);
                 }
                 Ok(())
             }
-            BucketFix::DropInlines(account, locations) => {
-                let gone = self.drop_rows(account, &locations).await;
+            BucketFix::DropInlines(folder, locations) => {
+                let gone = self.drop_rows(folder, &locations).await;
                 for location in gone {
                     self.report.add(Count::RemovedInlines, 1);
-                    let key = key_of(account, location.bucket, location.id);
+                    let key = key_of(folder, location.bucket, location.id);
                     self.clear_suspicion(Suspicion::Inline, &key).await;
                 }
                 Ok(())
             }
-            BucketFix::Empty(account, locations) => {
-                for location in self.drop_rows(account, &locations).await {
-                    let dropped = self.core.drop_body(account, location).await;
+            BucketFix::Empty(folder, locations) => {
+                for location in self.drop_rows(folder, &locations).await {
+                    let dropped = self.core.drop_body(folder, location).await;
                     self.done(&dropped);
                     self.report.add(Count::RemovedLeftovers, 1);
                 }
@@ -201,21 +201,17 @@ impl Run<'_> {
         }
     }
 
-    async fn list_again(
-        &mut self,
-        account: AccountId,
-        bucket: MessageId,
-    ) -> Result<(), ScrubError> {
+    async fn list_again(&mut self, folder: FolderKey, bucket: MessageId) -> Result<(), ScrubError> {
         let deadline = self.deadline();
-        let listed = self.core.list_again(SCRUB, deadline, account, bucket).await;
+        let listed = self.core.list_again(SCRUB, deadline, folder, bucket).await;
         if !self.done(&listed) {
             return Ok(());
         }
-        let directory = self.core.directory(SCRUB, account).await?;
+        let directory = self.core.directory(SCRUB, folder).await?;
         if directory.buckets.iter().any(|listed| listed.id == bucket) {
             self.report.add(Count::ListedAgain, 1);
         } else {
-            let finding = Finding::of_bucket(Count::Unlistable, account, bucket);
+            let finding = Finding::of_bucket(Count::Unlistable, folder, bucket);
             self.report.find(finding);
         }
         Ok(())
@@ -224,12 +220,12 @@ impl Run<'_> {
     /// Deletes rows and inline bodies, a hundred in one mutation; returns which are gone.
     async fn drop_rows(
         &mut self,
-        account: AccountId,
+        folder: FolderKey,
         locations: &[MessageLocation],
     ) -> Vec<MessageLocation> {
         let mut gone = Vec::with_capacity(locations.len());
         for some in locations.chunks(MAX_REMOVALS_PER_BATCH) {
-            if self.change(drops(account, some)).await {
+            if self.change(drops(folder, some)).await {
                 gone.extend_from_slice(some);
             }
         }
@@ -237,7 +233,7 @@ impl Run<'_> {
     }
 }
 
-type ScannedBuckets = BTreeMap<(i64, AccountId, MessageId), ScannedBucket>;
+type ScannedBuckets = BTreeMap<(i64, FolderKey, MessageId), ScannedBucket>;
 
 /// None if the key is not an ID of cassmail.
 fn bucket_of(
@@ -246,16 +242,16 @@ fn bucket_of(
     uid: Uuid,
     bucket: CqlTimeuuid,
 ) -> Option<&mut ScannedBucket> {
-    let account = AccountId::from_key(*uid.as_bytes());
+    let folder = FolderKey::from_key(*uid.as_bytes());
     let bucket = id_of(bucket)?;
     let empty = || ScannedBucket {
-        account,
+        folder,
         id: bucket,
         rows: Vec::new(),
         trash: Vec::new(),
         inlines: BTreeSet::new(),
     };
-    let entry = buckets.entry((token, account, bucket));
+    let entry = buckets.entry((token, folder, bucket));
     Some(entry.or_insert_with(empty))
 }
 
@@ -305,7 +301,7 @@ impl Checker<'_> {
                 BucketOwner::Unknown => result.find_in(Count::Unknown, bucket),
                 BucketOwner::Forgotten => {
                     result.find_in(Count::Lifeless, bucket);
-                    result.fixes.push(BucketFix::Revive(bucket.account));
+                    result.fixes.push(BucketFix::Revive(bucket.folder));
                 }
                 BucketOwner::Lives => {}
             }
@@ -322,7 +318,7 @@ impl Checker<'_> {
         for key in &needed - &self.core.keyring.ids() {
             result.findings.push(Finding {
                 key: Some(key),
-                ..Finding::of_bucket(Count::MissingKeys, bucket.account, bucket.id)
+                ..Finding::of_bucket(Count::MissingKeys, bucket.folder, bucket.id)
             });
         }
     }
@@ -333,7 +329,7 @@ impl Checker<'_> {
         bucket: &ScannedBucket,
         result: &mut BucketResult,
     ) -> StoreResult<()> {
-        let (account, entries) = (bucket.account, crate::rows::octets(bucket.trash.len()));
+        let (folder, entries) = (bucket.folder, crate::rows::octets(bucket.trash.len()));
         result.count(Count::Trashed, entries);
         let mut days = BTreeSet::new();
         for cells in &bucket.trash {
@@ -343,15 +339,12 @@ impl Checker<'_> {
             };
             days.insert(trash::day_of(row.times.kept_until));
             if self.counts_keys {
-                let key = self
-                    .core
-                    .key_of(SCRUB, account, row.listed.location)
-                    .await?;
+                let key = self.core.key_of(SCRUB, folder, row.listed.location).await?;
                 result.keys.extend(key);
             }
         }
         for day in days {
-            let key = row![account, day, bucket.id];
+            let key = row![folder, day, bucket.id];
             let read = self
                 .core
                 .session
@@ -360,20 +353,20 @@ impl Checker<'_> {
                 result.find_in(Count::Unlisted, bucket);
                 result
                     .fixes
-                    .push(BucketFix::ListTrash(account, bucket.id, day));
+                    .push(BucketFix::ListTrash(folder, bucket.id, day));
             }
         }
         if let BucketOwner::Removed = self.owner_of(bucket).await? {
             result.count(Count::Leftovers, entries);
-            result.fixes.push(BucketFix::DropTrash(account, entries));
+            result.fixes.push(BucketFix::DropTrash(folder, entries));
         }
         Ok(())
     }
 
     /// A removal is written into the directory, so it is not inferred from absence.
     async fn owner_of(&self, bucket: &ScannedBucket) -> StoreResult<BucketOwner> {
-        let account = bucket.account;
-        match self.core.directory(SCRUB, account).await?.lifecycle {
+        let folder = bucket.folder;
+        match self.core.directory(SCRUB, folder).await?.lifecycle {
             Some(Lifecycle::Born | Lifecycle::Settled | Lifecycle::Leaving) => {
                 return Ok(BucketOwner::Lives);
             }
@@ -381,13 +374,18 @@ impl Checker<'_> {
         }
         let proof = self
             .core
-            .directory_at(ConsistencyProfile::Proof, SCRUB, account);
+            .directory_at(ConsistencyProfile::Proof, SCRUB, folder);
         match proof.await?.lifecycle {
             Some(Lifecycle::Gone) => Ok(BucketOwner::Removed),
             Some(Lifecycle::Born | Lifecycle::Settled | Lifecycle::Leaving) => {
                 Ok(BucketOwner::Lives)
             }
-            None if self.core.existing_account(SCRUB, account).await?.is_some() => {
+            None if self
+                .core
+                .existing_account(SCRUB, folder.account_of_inbox())
+                .await?
+                .is_some() =>
+            {
                 Ok(BucketOwner::Forgotten)
             }
             None => Ok(BucketOwner::Unknown),
@@ -412,7 +410,7 @@ impl Checker<'_> {
         result.count(Count::Leftovers, crate::rows::octets(locations.len()));
         result
             .fixes
-            .push(BucketFix::Empty(bucket.account, locations));
+            .push(BucketFix::Empty(bucket.folder, locations));
     }
 
     async fn check_rows(
@@ -434,16 +432,14 @@ impl Checker<'_> {
         }
         if is_to_be_listed {
             result.find_in(Count::Unlisted, bucket);
-            result
-                .fixes
-                .push(BucketFix::List(bucket.account, bucket.id));
+            result.fixes.push(BucketFix::List(bucket.folder, bucket.id));
         }
         Ok(())
     }
 
     async fn is_listed(&self, bucket: &ScannedBucket) -> StoreResult<bool> {
         for level in [ConsistencyProfile::Read, ConsistencyProfile::Proof] {
-            let directory = self.core.directory_at(level, SCRUB, bucket.account).await?;
+            let directory = self.core.directory_at(level, SCRUB, bucket.folder).await?;
             if directory
                 .buckets
                 .iter()
@@ -485,7 +481,7 @@ impl Checker<'_> {
         bucket: &ScannedBucket,
         id: MessageId,
     ) -> StoreResult<Option<listing::ListingCells>> {
-        let key = row![bucket.account, bucket.id, id];
+        let key = row![bucket.folder, bucket.id, id];
         let session = &self.core.session;
         let read = session.read_at::<listing::ListingCells>(
             ConsistencyProfile::Proof,
@@ -506,7 +502,7 @@ impl Checker<'_> {
         let missing = self.missing_chunks(bucket, listed).await?;
         if !missing.is_empty() && self.is_missing(bucket, listed, missing).await? {
             let id = listed.location.id;
-            let key = key_of(bucket.account, bucket.id, id);
+            let key = key_of(bucket.folder, bucket.id, id);
             match self.suspect(Suspicion::Loss, &key).await? {
                 SuspicionState::Suspected => result.find(Count::Suspected, bucket, id),
                 SuspicionState::Confirmed => result.find(Count::Lost, bucket, id),
@@ -574,7 +570,7 @@ impl Checker<'_> {
         let session = &self.core.session;
         let (octets, hash): Octets = match location.body {
             Body::Inline => {
-                let key = row![bucket.account, location.bucket, location.id];
+                let key = row![bucket.folder, location.bucket, location.id];
                 let read = session.read_at::<Inline>(level, SCRUB, Cql::ReadInline, key);
                 let found = read.await?.pop();
                 found.map_or((None, None), |(octets, hash, _)| (octets, hash))
@@ -668,7 +664,7 @@ impl Checker<'_> {
             // In the order in which a row moves.
             let trashed = self
                 .core
-                .trashed(ConsistencyProfile::Proof, bucket.account, bucket.id);
+                .trashed(ConsistencyProfile::Proof, bucket.folder, bucket.id);
             if self.row_at_all(bucket, id).await?.is_some() || trashed.await?.contains_key(&id) {
                 continue;
             }
@@ -684,7 +680,7 @@ impl Checker<'_> {
                 continue;
             }
             result.find(Count::OrphanInlines, bucket, id);
-            let key = key_of(bucket.account, bucket.id, id);
+            let key = key_of(bucket.folder, bucket.id, id);
             if self.suspect(Suspicion::Inline, &key).await? == SuspicionState::Confirmed {
                 result.count(Count::ConfirmedInlines, 1);
                 orphans.push(location);
@@ -693,7 +689,7 @@ impl Checker<'_> {
         if !orphans.is_empty() {
             result
                 .fixes
-                .push(BucketFix::DropInlines(bucket.account, orphans));
+                .push(BucketFix::DropInlines(bucket.folder, orphans));
         }
         Ok(())
     }
@@ -705,12 +701,12 @@ impl BucketResult {
     }
 
     fn find_in(&mut self, count: Count, bucket: &ScannedBucket) {
-        let finding = Finding::of_bucket(count, bucket.account, bucket.id);
+        let finding = Finding::of_bucket(count, bucket.folder, bucket.id);
         self.findings.push(finding);
     }
 
     fn find(&mut self, count: Count, bucket: &ScannedBucket, id: MessageId) {
-        let mut finding = Finding::of_bucket(count, bucket.account, bucket.id);
+        let mut finding = Finding::of_bucket(count, bucket.folder, bucket.id);
         finding.id = Some(id);
         self.findings.push(finding);
     }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
 
-use cassmail_mail::{AccountId, MessageId, UnixTime};
+use cassmail_mail::{AccountId, FolderKey, MessageId, UnixTime};
 use cassmail_store::encryption::{KeyCounts, KeyId};
 
 /// At most this many findings are kept in full, the latest ones; all are counted.
@@ -205,10 +205,10 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub(crate) fn of_bucket(count: Count, account: AccountId, bucket: MessageId) -> Self {
+    pub(crate) fn of_bucket(count: Count, folder: FolderKey, bucket: MessageId) -> Self {
         Self {
             count,
-            account: Some(account),
+            account: Some(folder.account_of_inbox()),
             bucket: Some(bucket),
             id: None,
             key: None,
@@ -413,11 +413,11 @@ mod tests {
 
     #[test]
     fn a_thousand_findings_are_kept_and_all_are_counted() {
-        let account = AccountId::from_key([1; 16]);
+        let folder = FolderKey::from_key([1; 16]);
         let bucket = MessageId::from_key([1; 16]);
         let mut report = ScrubReport::default();
         for _ in 0..1500 {
-            report.find(Finding::of_bucket(Count::Unlisted, account, bucket));
+            report.find(Finding::of_bucket(Count::Unlisted, folder, bucket));
         }
         assert_eq!(report.findings().count(), 1000);
         assert_eq!(report.get(Count::Unlisted), 1500);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::StoreResult;
 
 use super::{Effect, Run, SCRUB};
@@ -118,8 +118,8 @@ impl<'a> Run<'a> {
 }
 
 /// The key of a message in a bucket.
-pub(super) fn key_of(account: AccountId, bucket: MessageId, id: MessageId) -> Vec<u8> {
-    [account.to_key(), bucket.to_key(), id.to_key()].concat()
+pub(super) fn key_of(folder: FolderKey, bucket: MessageId, id: MessageId) -> Vec<u8> {
+    [folder.to_key(), bucket.to_key(), id.to_key()].concat()
 }
 
 #[cfg(test)]

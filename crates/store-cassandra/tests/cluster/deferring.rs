@@ -35,7 +35,10 @@ async fn mail_is_deferred_on_all_nodes_until_an_operator_ends_it_and_removal_goe
     }
     operator.defer_mail(true).await.expect("a change");
     server.store.sweep().await.expect("a sweep");
-    let removed = server.store.remove(alice, vec![id], STORE_TIMEOUT).await;
+    let removed = server
+        .store
+        .remove(alice.inbox(), vec![id], STORE_TIMEOUT)
+        .await;
     assert_eq!(removed.expect("a receipt").count(), 1);
     operator.defer_mail(false).await.expect("a change");
 }

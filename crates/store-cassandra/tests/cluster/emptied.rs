@@ -143,7 +143,7 @@ impl EmptiedMailbox {
     pub(crate) async fn empty(&mut self) -> usize {
         let store = &self.writers[self.times % 2].store;
         self.times += 1;
-        let listed = store.list(self.account).await.expect("a listing");
+        let listed = store.list(self.account.inbox()).await.expect("a listing");
         let ids: Vec<_> = listed.into_iter().map(|entry| entry.id).collect();
         let fetches = ids
             .iter()
@@ -153,7 +153,9 @@ impl EmptiedMailbox {
             .collect()
             .await;
         assert!(fetched.iter().all(|octets| *octets >= BODY_SIZE));
-        let removed = store.remove(self.account, ids.clone(), STORE_TIMEOUT).await;
+        let removed = store
+            .remove(self.account.inbox(), ids.clone(), STORE_TIMEOUT)
+            .await;
         assert_eq!(removed.expect("a receipt").count(), ids.len());
         self.one.drop(self.account, &ids).await;
         store.settled().await;
@@ -213,7 +215,7 @@ impl WriterNode {
             surrogate_size: None,
             remote: None,
             owners: vec![Owner {
-                account,
+                folder: account.inbox(),
                 recipient: None,
                 uidl: None,
             }],
@@ -227,7 +229,7 @@ impl WriterNode {
 }
 
 async fn fetch(store: &Cassandra, account: AccountId, id: MessageId) -> usize {
-    let mut body = store.open(account, id).await.expect("a reader");
+    let mut body = store.open(account.inbox(), id).await.expect("a reader");
     let mut octets = 0;
     while let Some(piece) = body.next().await.expect("a piece") {
         octets += piece.len();

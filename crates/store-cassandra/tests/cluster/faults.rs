@@ -75,7 +75,7 @@ async fn some_mail(sides: &[Side; 2], [a, b]: [AccountId; 2]) -> [Ledger; 2] {
 async fn remove_crosswise(sides: &[Side; 2], ledgers: &mut [Ledger; 2], account: AccountId) {
     for (at, side) in sides.iter().enumerate() {
         let ledger = &mut ledgers[1 - at];
-        let listed = side.store.list(account).await.expect("a listing");
+        let listed = side.store.list(account.inbox()).await.expect("a listing");
         let listed: BTreeSet<_> = listed.into_iter().map(|entry| entry.id).collect();
         let mut kept = ledger.kept_of(account);
         kept.retain(|id| listed.contains(id));

@@ -82,10 +82,10 @@ async fn a_bucket_that_is_emptied_by_many_processes_is_left_soon() {
             *all.entry(bucket).or_default() += rows;
         }
         let store = &in_turn.next().expect("it goes round").store;
-        let listed = store.list(alice).await.expect("a listing");
+        let listed = store.list(alice.inbox()).await.expect("a listing");
         assert_eq!(listed.len(), QUARTERS * MAILS);
         let ids = listed.into_iter().map(|entry| entry.id).collect();
-        let removed = store.remove(alice, ids, STORE_TIMEOUT).await;
+        let removed = store.remove(alice.inbox(), ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), QUARTERS * MAILS);
         store.settled().await;
     }

@@ -55,7 +55,10 @@ impl Ledger {
     }
 
     pub(crate) async fn remove(&mut self, side: &Side, account: AccountId, id: MessageId) {
-        let removed = side.store.remove(account, vec![id], PEER_TIMEOUT).await;
+        let removed = side
+            .store
+            .remove(account.inbox(), vec![id], PEER_TIMEOUT)
+            .await;
         let done = removed.map(drop);
         let before = self.messages.get(&(account, id)).copied();
         let octets = match before {
@@ -139,7 +142,7 @@ impl Ledger {
     pub(crate) async fn check(&self, side: &Side, accounts: &[AccountId]) {
         let name = side.name;
         for &account in accounts {
-            let listed = side.store.list(account).await.expect("a listing");
+            let listed = side.store.list(account.inbox()).await.expect("a listing");
             let mut times = BTreeMap::<MessageId, usize>::new();
             for entry in listed {
                 *times.entry(entry.id).or_default() += 1;
@@ -179,8 +182,8 @@ async fn deliver(
 ) -> StoreResult<()> {
     let mut writer = side.store.begin(id).await?;
     writer.write(noise(octets)).await?;
-    let owner = |&account| Owner {
-        account,
+    let owner = |account: &AccountId| Owner {
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     };
@@ -195,7 +198,11 @@ async fn deliver(
 }
 
 async fn read(side: &Side, account: AccountId, id: MessageId) -> usize {
-    let mut body = side.store.open(account, id).await.expect("a reader");
+    let mut body = side
+        .store
+        .open(account.inbox(), id)
+        .await
+        .expect("a reader");
     let mut octets = 0;
     while let Some(piece) = body.next().await.expect("a piece") {
         octets += piece.len();

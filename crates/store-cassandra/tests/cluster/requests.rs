@@ -42,7 +42,7 @@ async fn a_poll_costs_a_login_a_directory_and_a_bucket() {
         }
         let poll = async {
             assert!(server.store.account(alice).await.expect("read").is_some());
-            let listed = server.store.list(alice).await.expect("a listing");
+            let listed = server.store.list(alice.inbox()).await.expect("a listing");
             assert_eq!(listed.len(), count);
         };
         assert_eq!(server.cost(poll).await, 3);
@@ -57,11 +57,14 @@ async fn a_listed_small_mail_is_read_by_one_request_and_a_hundred_are_removed_by
     for _ in 0..100 {
         ids.push(server.deliver(&[alice], noise(1000)).await);
     }
-    server.store.list(alice).await.expect("a listing");
+    server.store.list(alice.inbox()).await.expect("a listing");
     let read = async { assert!(server.read(alice, ids[7]).await > 1000) };
     assert_eq!(server.cost(read).await, 1);
     let remove = async {
-        let removed = server.store.remove(alice, ids.clone(), STORE_TIMEOUT).await;
+        let removed = server
+            .store
+            .remove(alice.inbox(), ids.clone(), STORE_TIMEOUT)
+            .await;
         assert_eq!(removed.expect("a receipt").count(), 100);
     };
     // All rows at once; then the directory, and another bucket, since this one is full of
@@ -82,12 +85,12 @@ async fn a_body_in_chunks_leaves_nothing_behind_when_its_last_owner_removes_it()
         assert_eq!(removed.expect("a receipt").count(), 1);
         server.store.settled().await;
     };
-    remove(alice, own).await;
+    remove(alice.inbox(), own).await;
     assert_eq!(server.keyspace.count("blob").await, 3);
-    remove(alice, shared).await;
+    remove(alice.inbox(), shared).await;
     assert_eq!(server.keyspace.count("blob").await, 3);
     assert!(server.read(bob, shared).await > 300_000);
-    remove(bob, shared).await;
+    remove(bob.inbox(), shared).await;
     assert_eq!(server.keyspace.count("blob").await, 0);
     assert_eq!(server.keyspace.count("blob_ref").await, 0);
 }
@@ -101,8 +104,16 @@ async fn a_maildrop_that_was_emptied_becomes_cheap_again() {
         for _ in 0..300 {
             ids.push(server.deliver(&[alice], noise(100)).await);
         }
-        assert_eq!(server.store.list(alice).await.expect("listed").len(), 300);
-        let removed = server.store.remove(alice, ids, STORE_TIMEOUT).await;
+        assert_eq!(
+            server
+                .store
+                .list(alice.inbox())
+                .await
+                .expect("listed")
+                .len(),
+            300
+        );
+        let removed = server.store.remove(alice.inbox(), ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 300, "{round}");
         server.store.settled().await;
     }
@@ -116,12 +127,25 @@ async fn a_maildrop_that_was_emptied_becomes_cheap_again() {
             break;
         }
         server.clock.advance(Duration::from_mins(1));
-        assert!(server.store.list(alice).await.expect("listed").is_empty());
+        assert!(
+            server
+                .store
+                .list(alice.inbox())
+                .await
+                .expect("listed")
+                .is_empty()
+        );
     }
     assert_eq!(server.keyspace.count("mbox_dir").await, 1);
-    let list = async { assert!(server.store.list(alice).await.expect("listed").is_empty()) };
+    let list = async {
+        let listed = server.store.list(alice.inbox()).await.expect("listed");
+        assert!(listed.is_empty());
+    };
     assert_eq!(server.cost(list).await, 2);
     // What comes now is found.
     let id = server.deliver(&[alice], noise(100)).await;
-    assert_eq!(server.store.list(alice).await.expect("listed")[0].id, id);
+    assert_eq!(
+        server.store.list(alice.inbox()).await.expect("listed")[0].id,
+        id
+    );
 }

@@ -109,7 +109,7 @@ pub(crate) async fn tear_out(server: &TestServer, table: &str, account: AccountI
 }
 
 async fn ids(server: &TestServer, account: AccountId) -> Vec<MessageId> {
-    let listed = server.store.list(account).await.expect("a listing");
+    let listed = server.store.list(account.inbox()).await.expect("a listing");
     listed.into_iter().map(|entry| entry.id).collect()
 }
 
@@ -327,9 +327,9 @@ async fn unlisted_bodies_are_deleted_after_nine_days_and_a_second_pass() {
     let store = Cassandra::open(&options).await.expect("opening");
     assert_eq!(server.keyspace.count("blob_ref").await, 2);
     for (account, id) in [(alice, kept), (bob, one_left)] {
-        let mut body = store.open(account, id).await.expect("a reader");
+        let mut body = store.open(account.inbox(), id).await.expect("a reader");
         while body.next().await.expect("a piece").is_some() {}
-        let listed = store.list(account).await.expect("a listing");
+        let listed = store.list(account.inbox()).await.expect("a listing");
         assert_eq!(
             listed.iter().map(|entry| entry.id).collect::<Vec<_>>(),
             [id]
@@ -667,7 +667,10 @@ async fn scrubs_amid_deliveries_and_removals_never_remove_live_mail() {
             // Every second copy goes again, the older ones first.
             while live.len() > 1 && removed < live.len() {
                 let (account, id) = live.remove(removed * 7 % live.len());
-                let gone = server.store.remove(account, vec![id], STORE_TIMEOUT).await;
+                let gone = server
+                    .store
+                    .remove(account.inbox(), vec![id], STORE_TIMEOUT)
+                    .await;
                 assert_eq!(gone.expect("a receipt").count(), 1);
                 removed += 1;
             }

@@ -340,7 +340,11 @@ impl TestServer {
     }
 
     pub(crate) async fn read(&self, account: AccountId, id: MessageId) -> usize {
-        let mut body = self.store.open(account, id).await.expect("a reader");
+        let mut body = self
+            .store
+            .open(account.inbox(), id)
+            .await
+            .expect("a reader");
         let mut octets = 0;
         while let Some(piece) = body.next().await.expect("a piece") {
             octets += piece.len();
@@ -365,8 +369,8 @@ pub(crate) async fn deliver(
 ) -> MessageId {
     let mut writer = store.begin(id).await.expect("a writer");
     writer.write(body).await.expect("free disk space");
-    let owner = |&account| Owner {
-        account,
+    let owner = |account: &AccountId| Owner {
+        folder: account.inbox(),
         recipient: Some("alice@example.org".parse().expect("an address")),
         uidl: None,
     };

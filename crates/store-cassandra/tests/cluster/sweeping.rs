@@ -17,8 +17,8 @@ type SpoolKey = (uuid::Uuid, i64, scylla::value::CqlTimeuuid);
 /// Accepts a message by a spool record, since another server gets it, too.
 async fn spool(server: &TestServer, accounts: &[AccountId]) -> MessageId {
     let id = server.minter.mint(server.clock.wall());
-    let owner = |&account| Owner {
-        account,
+    let owner = |account: &AccountId| Owner {
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     };
@@ -67,7 +67,7 @@ async fn successor(server: &TestServer) -> Cassandra {
 }
 
 async fn ids(store: &Cassandra, account: AccountId) -> Vec<MessageId> {
-    let listed = store.list(account).await.expect("a listing");
+    let listed = store.list(account.inbox()).await.expect("a listing");
     listed.into_iter().map(|entry| entry.id).collect()
 }
 
@@ -92,12 +92,16 @@ async fn a_sweep_does_not_bring_back_what_was_removed() {
     let server = TestServer::fresh().await;
     let accounts = [server.account("alice").await, server.account("bob").await];
     let id = spool(&server, &accounts).await;
-    server.store.list(accounts[0]).await.expect("a listing");
+    server
+        .store
+        .list(accounts[0].inbox())
+        .await
+        .expect("a listing");
     server.store.settled().await;
     forget_rows(&server).await;
     let removed = server
         .store
-        .remove(accounts[0], vec![id], STORE_TIMEOUT)
+        .remove(accounts[0].inbox(), vec![id], STORE_TIMEOUT)
         .await;
     assert_eq!(removed.expect("a receipt").count(), 1);
     server.store.settled().await;

@@ -179,7 +179,7 @@ async fn deliver(store: &Cassandra, id: MessageId, account: AccountId) -> StoreR
     let mut writer = store.begin(id).await?;
     writer.write(noise(1000)).await?;
     let owner = Owner {
-        account,
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     };
@@ -214,7 +214,11 @@ async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
     let written = deliver(&store, ids[1], account).await;
     let written = written.map_err(|error| error.kind());
     assert_eq!(written, Err(fault.error_of_write()), "{fault:?}");
-    let read = store.list(account).await.expect_err("a failed read").kind();
+    let read = store
+        .list(account.inbox())
+        .await
+        .expect_err("a failed read")
+        .kind();
     assert!(matches!(read, ErrorKind::Unavailable(_)), "{fault:?}");
     wire.repair();
     drop(faster);
@@ -224,7 +228,7 @@ async fn meet(fault: RequestFault, keyspace: &Keyspace, node: SocketAddr) {
         assert!(clock.real() < until, "{fault:?}: {error:?}");
         tokio::time::sleep(RETRY_DELAY).await;
     }
-    let listed = store.list(account).await.expect("a listing");
+    let listed = store.list(account.inbox()).await.expect("a listing");
     let listed: Vec<_> = listed.into_iter().map(|entry| entry.id).collect();
     assert_eq!(listed, ids, "{fault:?}");
 }

@@ -289,7 +289,7 @@ mod tests {
         }
         let (alice, [unlisted, claimed]) = (test.account, [ids[3], ids[7]]);
         let spoiling = test.store.shared.change("spoil", 0, move |group| {
-            group.batch.remove(maildrop_key(alice, unlisted));
+            group.batch.remove(maildrop_key(alice.inbox(), unlisted));
             let mut row = group.message(claimed)?.expect("it is there");
             row.owners = 5;
             group.batch.put(message_key(claimed), row.encode());
@@ -392,7 +392,7 @@ mod tests {
             for number in 0..CheckReport::MAX_FAULTS + 50 {
                 let mut id = [0; 16];
                 id[..8].copy_from_slice(&number.to_be_bytes());
-                let key = maildrop_key(alice, MessageId::from_key(id));
+                let key = maildrop_key(alice.inbox(), MessageId::from_key(id));
                 group.batch.put(key, Vec::new());
             }
             Ok(())

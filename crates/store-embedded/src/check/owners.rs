@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{AccountId, EntryId, MessageId};
+use cassmail_mail::{AccountId, EntryId, FolderKey, MessageId};
 
 use super::{CheckFault, CheckReport, walk};
 use crate::OpenError;
 use crate::index::Space;
 use crate::queue::entry_of;
-use crate::rows::{account_of, listed_id, trashed_id};
+use crate::rows::{folder_of, listed_id, trashed_id};
 use crate::shared::Shared;
 
 /// A place that has a message.
@@ -58,9 +58,10 @@ pub(super) fn find(shared: &Shared, checked: &mut CheckReport) -> Result<(), Ope
 
 /// The message that a row of the index gives to an owner; `None` for other rows.
 fn ownership(space: Space, key: &[u8]) -> Option<(MessageId, MessageOwner)> {
+    let account = || folder_of(key).map(FolderKey::account_of_inbox);
     match space {
-        Space::Maildrop => Some((listed_id(key)?, MessageOwner::Mailbox(account_of(key)?))),
-        Space::Trash => Some((trashed_id(key)?, MessageOwner::Trash(account_of(key)?))),
+        Space::Maildrop => Some((listed_id(key)?, MessageOwner::Mailbox(account()?))),
+        Space::Trash => Some((trashed_id(key)?, MessageOwner::Trash(account()?))),
         Space::Queue => entry_of(key).map(|entry| (entry.message, MessageOwner::Queue(entry))),
         _ => None,
     }

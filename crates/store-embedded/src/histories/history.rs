@@ -199,7 +199,8 @@ impl History {
     fn look_in(&self) {
         let store = self.machine.store();
         for &account in &self.residents {
-            let listed = drive(store, store.list(account)).expect("what is published can be read");
+            let listed =
+                drive(store, store.list(account.inbox())).expect("what is published can be read");
             let listed: Vec<_> = listed.into_iter().map(|entry| entry.id).collect();
             let expected = self.ledger.listed_by(account);
             let lost = expected.iter().find(|id| !listed.contains(id));
@@ -209,7 +210,7 @@ impl History {
             );
         }
         for &account in self.residents.iter().chain(&self.guest.lives) {
-            let listed = drive(store, store.list(account)).expect("a listing");
+            let listed = drive(store, store.list(account.inbox())).expect("a listing");
             assert_eq!(listed, self.machine.indexed(account).unwrap_or_default());
             let usage = store.exact_usage(account).expect("this store knows it");
             let usage = drive(store, usage).expect("what is published is known");
@@ -409,7 +410,9 @@ impl History {
         }
         for (account, ids) in removals {
             verbs.push(Box::pin(async move {
-                let removed = store.remove(account, ids.clone(), STORE_TIMEOUT).await;
+                let removed = store
+                    .remove(account.inbox(), ids.clone(), STORE_TIMEOUT)
+                    .await;
                 CompletedOperation::Removed(account, ids, removed.map(drop))
             }));
         }

@@ -92,7 +92,7 @@ impl ListingHistory {
             }
             for &account in self.accounts.iter().chain(&self.removed_accounts) {
                 match (
-                    shared.listing_cache.look_up(account),
+                    shared.listing_cache.look_up(account.inbox()),
                     self.machine.indexed(account),
                 ) {
                     (Lookup::Hit(cached), indexed) => {
@@ -176,7 +176,7 @@ impl Operation {
                 }
                 Self::Remove(account, ids) => {
                     let count = ids.len();
-                    let removed = store.remove(account, ids, STORE_TIMEOUT).await;
+                    let removed = store.remove(account.inbox(), ids, STORE_TIMEOUT).await;
                     assert_eq!(removed.expect("a receipt").count(), count);
                 }
             }

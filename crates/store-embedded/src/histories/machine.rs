@@ -138,20 +138,23 @@ impl SimulatedMachine {
 
     pub(super) fn remove(&self, account: AccountId, ids: &[MessageId]) -> StoreResult<()> {
         let store = self.store();
-        let removed = drive(store, store.remove(account, ids.to_vec(), STORE_TIMEOUT));
+        let removed = drive(
+            store,
+            store.remove(account.inbox(), ids.to_vec(), STORE_TIMEOUT),
+        );
         removed.map(drop)
     }
 
     pub(super) fn ids(&self, account: AccountId) -> Vec<MessageId> {
         let store = self.store();
-        let listed = drive(store, store.list(account)).expect("a listing");
+        let listed = drive(store, store.list(account.inbox())).expect("a listing");
         listed.into_iter().map(|entry| entry.id).collect()
     }
 
     /// The listing in the published index, without the cache; none if the account does not exist.
     pub(super) fn indexed(&self, account: AccountId) -> Option<Vec<MaildropEntry>> {
         let snapshot = self.store().shared.snapshot("list").expect("it is open");
-        let mut listing = Listing::begin(snapshot, account).expect("a profile or none")?;
+        let mut listing = Listing::begin(snapshot, account.inbox()).expect("a profile or none")?;
         listing.read(usize::MAX).expect("a listing");
         Some(listing.entries)
     }
@@ -170,7 +173,7 @@ impl SimulatedMachine {
         let place = place.into();
         drive(store, async {
             let mut reader = match place {
-                Place::Mailbox(account) => store.open(account, id).await?,
+                Place::Mailbox(account) => store.open(account.inbox(), id).await?,
                 Place::Queue(_) => store.open_queued(id).await?,
             };
             let mut body = Vec::new();
@@ -221,7 +224,7 @@ pub(super) fn delivery(id: MessageId, places: Vec<impl Into<Place>>) -> Delivery
     for place in places {
         match place.into() {
             Place::Mailbox(account) => owners.push(Owner {
-                account,
+                folder: account.inbox(),
                 recipient: None,
                 uidl: None,
             }),

@@ -248,7 +248,8 @@ fn a_message_that_was_removed_and_delivered_again_at_once_survives() {
     let store = machine.store();
     let submit = || machine::submit(store, id, vec![alice], noise(300, 1));
     let before = machine::submit(store, other, vec![alice], noise(600, 2));
-    let remove = cassmail_store::Maildrops::remove(store, alice, vec![id], machine::STORE_TIMEOUT);
+    let remove =
+        cassmail_store::Maildrops::remove(store, alice.inbox(), vec![id], machine::STORE_TIMEOUT);
     let (before, first, removed, second) = machine::drive(store, async {
         tokio::join!(before, submit(), remove, submit())
     });

@@ -29,7 +29,12 @@ fn move_and_purge(machine: &SimulatedMachine, ann: AccountId, ids: &[MessageId])
             removed_at: at,
             kept_until: at,
         };
-        if drive(store, store.trash(ann, vec![id], times, STORE_TIMEOUT)).is_err() {
+        if drive(
+            store,
+            store.trash(ann.inbox(), vec![id], times, STORE_TIMEOUT),
+        )
+        .is_err()
+        {
             return Progress {
                 moved,
                 is_purged: false,
@@ -39,7 +44,7 @@ fn move_and_purge(machine: &SimulatedMachine, ann: AccountId, ids: &[MessageId])
     }
 
     let even = Purge::RemovedBefore(UnixTime::from_secs(1));
-    let is_purged = drive(store, store.purge(ann, even)).is_ok();
+    let is_purged = drive(store, store.purge(ann.inbox(), even)).is_ok();
     for _ in 0..20 {
         store.maintain();
     }
@@ -69,7 +74,7 @@ fn until_its_purge_a_message_is_listed_or_in_the_trash() {
 
         let store = machine.store();
         let listed = machine.ids(ann);
-        let trashed = drive(store, store.list_trash(ann, None, 100)).unwrap();
+        let trashed = drive(store, store.list_trash(ann.inbox(), None, 100)).unwrap();
         for (number, id) in (0..).zip(&ids) {
             let is_selected = number % 2 == 0 && moved == MESSAGES;
             let is_listed = listed.contains(id);

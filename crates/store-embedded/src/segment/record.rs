@@ -16,7 +16,7 @@
 use std::fmt::{self, Write as _};
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MessageId, Owner, UnixTime};
+use cassmail_mail::{Delivery, FolderKey, MessageId, Owner, UnixTime};
 use cassmail_store::encoding::queue::{put_path, put_remote, take_path, take_remote};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
@@ -220,7 +220,7 @@ impl Head {
         put_path(&mut bytes, &self.delivery.reverse_path);
         put_varint(&mut bytes, octets(self.delivery.owners.len()));
         for owner in &self.delivery.owners {
-            bytes.extend_from_slice(&owner.account.to_key());
+            bytes.extend_from_slice(&owner.folder.to_key());
             put_text(&mut bytes, &optional(owner.recipient.as_ref()));
             put_text(&mut bytes, &optional(owner.uidl.as_ref()));
         }
@@ -257,7 +257,7 @@ impl Head {
         let mut owners = Vec::new();
         for _ in 0..decoder.varint()? {
             owners.push(Owner {
-                account: AccountId::from_key(decoder.array()?),
+                folder: FolderKey::from_key(decoder.array()?),
                 recipient: parse_optional(decoder.text()?)?,
                 uidl: parse_optional(decoder.text()?)?,
             });

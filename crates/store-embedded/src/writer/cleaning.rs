@@ -269,14 +269,14 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
     let Some(key) = leaving else {
         return Ok(MoreWork::No);
     };
-    let account = account_of(&key).ok_or(StepError::CORRUPT)?;
+    let inbox = account_of(&key).ok_or(StepError::CORRUPT)?.inbox();
 
     let mut ids = Vec::new();
-    base.scan(Space::Maildrop, &key, None, &mut |key, _| {
+    base.scan(Space::Maildrop, &inbox.to_key(), None, &mut |key, _| {
         ids.extend(listed_id(key));
         go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
     })?;
-    base.scan(Space::Trash, &key, None, &mut |key, _| {
+    base.scan(Space::Trash, &inbox.to_key(), None, &mut |key, _| {
         ids.extend(trashed_id(key));
         go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
     })?;
@@ -285,8 +285,8 @@ fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError
         group.batch.remove((Space::Leaving, key));
     }
     for id in ids {
-        group.remove_listed(account, id, None)?;
-        group.purge(account, id)?;
+        group.remove_listed(inbox, id, None)?;
+        group.purge(inbox, id)?;
     }
     Ok(MoreWork::Yes)
 }

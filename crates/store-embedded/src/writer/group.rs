@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{ErrorKind, StoreError, StoreResult};
 use tokio::sync::oneshot;
@@ -88,10 +88,10 @@ impl<'w> Group<'w> {
     }
 
     /// Lists a message in one mailbox.
-    pub(crate) fn add_listed(&mut self, account: AccountId, id: MessageId, row: &MaildropRow) {
-        self.batch.put(maildrop_key(account, id), row.encode());
+    pub(crate) fn add_listed(&mut self, folder: FolderKey, id: MessageId, row: &MaildropRow) {
+        self.batch.put(maildrop_key(folder, id), row.encode());
         let added = ListingChange::Added(row.entry(id));
-        self.listings.push(account, added);
+        self.listings.push(folder, added);
     }
 
     /// Adds a message; its owners must list it already.
@@ -111,7 +111,7 @@ impl<'w> Group<'w> {
     /// messages lie between them, the scan ends early, and the remaining rows are looked up.
     pub(crate) fn prefetch_listed(
         &mut self,
-        account: AccountId,
+        folder: FolderKey,
         ids: &[MessageId],
     ) -> Result<(), StepError> {
         let ends = ids.iter().min().zip(ids.iter().max());
@@ -119,9 +119,9 @@ impl<'w> Group<'w> {
             return Ok(());
         };
 
-        let prefix = account.to_key();
-        let first = maildrop_key(account, first);
-        let last = maildrop_key(account, last);
+        let prefix = folder.to_key();
+        let first = maildrop_key(folder, first);
+        let last = maildrop_key(folder, last);
         let max_rows = 2 * ids.len();
         Ok(self.batch.prefetch(&prefix, &first, &last, max_rows)?)
     }
@@ -129,11 +129,11 @@ impl<'w> Group<'w> {
     /// Removes a message from one mailbox: with times into its trash, else permanently.
     pub(crate) fn remove_listed(
         &mut self,
-        account: AccountId,
+        folder: FolderKey,
         id: MessageId,
         trash: Option<TrashTimes>,
     ) -> Result<(), StepError> {
-        let key = maildrop_key(account, id);
+        let key = maildrop_key(folder, id);
         let Some(row) = self.batch.get(&key)? else {
             return Ok(());
         };
@@ -141,19 +141,19 @@ impl<'w> Group<'w> {
         self.batch.remove(key);
         let removed = MaildropRow::decode_size(&row).map(|size| ListingChange::removal(id, size));
         let change = removed.unwrap_or(ListingChange::Unknown);
-        self.listings.push(account, change);
+        self.listings.push(folder, change);
 
         let Some(times) = trash else {
             return self.release(id);
         };
         self.batch
-            .put(trash_key(account, id), [times.encode(), row].concat());
+            .put(trash_key(folder, id), [times.encode(), row].concat());
         Ok(())
     }
 
     /// Deletes a message from one trash; returns whether it was there.
-    pub(crate) fn purge(&mut self, account: AccountId, id: MessageId) -> Result<bool, StepError> {
-        let key = trash_key(account, id);
+    pub(crate) fn purge(&mut self, folder: FolderKey, id: MessageId) -> Result<bool, StepError> {
+        let key = trash_key(folder, id);
         let is_there = self.batch.get(&key)?.is_some();
         if is_there {
             self.batch.remove(key);
@@ -177,8 +177,8 @@ impl<'w> Group<'w> {
     }
 
     /// Notes that the mailbox lists no messages afterwards, though their rows are still there.
-    pub(crate) fn note_removal_of_all(&mut self, account: AccountId) {
-        self.listings.push(account, ListingChange::Unknown);
+    pub(crate) fn note_removal_of_all(&mut self, folder: FolderKey) {
+        self.listings.push(folder, ListingChange::Unknown);
     }
 
     /// Points a row to a copy that is on disk. If the record was removed or moved meanwhile, the

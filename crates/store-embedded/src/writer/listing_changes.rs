@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cassmail_mail::{AccountId, MaildropEntry, MessageId};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId};
 use cassmail_store::Usage;
 
 /// A change of the listing of one mailbox.
@@ -26,7 +26,7 @@ impl ListingChange {
 /// The changes of a group, in their order.
 #[derive(Debug, Default)]
 pub(super) struct ListingChanges {
-    all: Vec<(AccountId, ListingChange)>,
+    all: Vec<(FolderKey, ListingChange)>,
     /// The number of changes before the current step.
     before_step: usize,
 }
@@ -44,21 +44,21 @@ impl ListingChanges {
 
     /// Adds a change. Removals from one mailbox in a row become one, since a step may have
     /// thousands.
-    pub(super) fn push(&mut self, account: AccountId, change: ListingChange) {
+    pub(super) fn push(&mut self, folder: FolderKey, change: ListingChange) {
         let of_step = self.all.get_mut(self.before_step..).unwrap_or_default();
         match (of_step.last_mut(), change) {
             (
                 Some((last, ListingChange::Removed(all, sum))),
                 ListingChange::Removed(ids, usage),
-            ) if *last == account => {
+            ) if *last == folder => {
                 all.extend(ids);
                 *sum = sum.plus(usage);
             }
-            (_, change) => self.all.push((account, change)),
+            (_, change) => self.all.push((folder, change)),
         }
     }
 
-    pub(super) fn as_slice(&self) -> &[(AccountId, ListingChange)] {
+    pub(super) fn as_slice(&self) -> &[(FolderKey, ListingChange)] {
         &self.all
     }
 }
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn an_undone_step_leaves_the_changes_before_it() {
-        let alice = AccountId::from_key([1; 16]);
+        let alice = FolderKey::from_key([1; 16]);
         let mut changes = ListingChanges::default();
         changes.begin_step();
         changes.push(alice, removed(5));
@@ -90,10 +90,10 @@ mod tests {
 
     #[test]
     fn removals_in_a_row_become_one_change() {
-        let [alice, bob] = [1, 2].map(|n| AccountId::from_key([n; 16]));
+        let [alice, bob] = [1, 2].map(|n| FolderKey::from_key([n; 16]));
         let mut changes = ListingChanges::default();
-        for (account, number) in [(alice, 4), (alice, 5), (alice, 6), (bob, 7)] {
-            changes.push(account, removed(number));
+        for (folder, number) in [(alice, 4), (alice, 5), (alice, 6), (bob, 7)] {
+            changes.push(folder, removed(number));
         }
         let usage = Usage {
             messages: 3,

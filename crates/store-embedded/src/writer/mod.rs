@@ -39,7 +39,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 
-use cassmail_mail::AccountId;
+use cassmail_mail::FolderKey;
 use tokio::sync::oneshot;
 
 pub(crate) use bodies::{Bodies, SegmentPin, SideSegment};
@@ -301,7 +301,7 @@ impl Writer {
     }
 
     /// Shows the state of the index to readers, with these changes of listings.
-    fn publish(&self, changes: &[(AccountId, ListingChange)]) {
+    fn publish(&self, changes: &[(FolderKey, ListingChange)]) {
         let snapshot = self.index.snapshot();
         let publish = || self.shared.publish(Some(snapshot));
         let publish = || self.shared.usage_table.publish(changes, publish);

@@ -26,7 +26,7 @@ pub(crate) fn deliver_until_killed(folder: &Path) {
         let store = Embedded::open(&options(folder)).expect("opening");
         let account = store.create_account(new_account("alice")).await;
         let account = account.expect("the account");
-        let old = store.list(account).await.expect("a listing");
+        let old = store.list(account.inbox()).await.expect("a listing");
         let old: Vec<_> = old.into_iter().map(|entry| entry.id).collect();
         // Ids must be new in each process.
         let node = u64::from(std::process::id());
@@ -58,7 +58,9 @@ async fn deliver(store: &Embedded, account: AccountId, node: u64, mut there: Vec
             && let Some(old) = there.pop()
         {
             say(&format!("removing {old}"));
-            let removed = store.remove(account, vec![old], STORE_TIMEOUT).await;
+            let removed = store
+                .remove(account.inbox(), vec![old], STORE_TIMEOUT)
+                .await;
             assert_eq!(removed.expect("a receipt").count(), 1);
             say(&format!("removed {old}"));
         }

@@ -23,7 +23,7 @@ type ListedMail = (AccountId, MessageId, String, u64, Vec<u8>);
 async fn everything(test: &TestStore, accounts: &[AccountId]) -> Vec<ListedMail> {
     let mut all = Vec::new();
     for &account in accounts {
-        for entry in test.store.list(account).await.unwrap() {
+        for entry in test.store.list(account.inbox()).await.unwrap() {
             let body = test.read(account, entry.id).await.unwrap();
             let uidl = entry.uidl().to_string();
             all.push((account, entry.id, uidl, entry.size, body));
@@ -256,7 +256,10 @@ async fn a_message_named_twice_for_one_account_is_counted_once() {
     let test = TestStore::open(folder.path());
     assert!(everything(&test, &[alice]).await == before);
     test.assert_sound().await;
-    let removed = test.store.remove(alice, vec![id], STORE_TIMEOUT).await;
+    let removed = test
+        .store
+        .remove(alice.inbox(), vec![id], STORE_TIMEOUT)
+        .await;
     assert_eq!(removed.unwrap().count(), 1);
     assert_eq!(test.check().await.messages, 0);
     test.store.close().await.unwrap();

@@ -110,18 +110,18 @@ impl TestStore {
         for mail in mails {
             let removed = self
                 .store
-                .remove(mail.account, vec![mail.id], STORE_TIMEOUT);
+                .remove(mail.account.inbox(), vec![mail.id], STORE_TIMEOUT);
             assert_eq!(removed.await.expect("a receipt").count(), 1);
         }
     }
 
     pub(crate) async fn ids(&self, account: AccountId) -> Vec<MessageId> {
-        let entries = self.store.list(account).await.expect("a listing");
+        let entries = self.store.list(account.inbox()).await.expect("a listing");
         entries.into_iter().map(|entry| entry.id).collect()
     }
 
     pub(crate) async fn read(&self, account: AccountId, id: MessageId) -> StoreResult<Vec<u8>> {
-        drain(self.store.open(account, id).await?).await
+        drain(self.store.open(account.inbox(), id).await?).await
     }
 
     /// Asserts that exactly these mails are listed for the account and can be read completely.
@@ -163,7 +163,7 @@ pub(crate) fn address(name: &str) -> Address {
 
 pub(crate) fn owner(account: AccountId) -> Owner {
     Owner {
-        account,
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     }

@@ -78,7 +78,11 @@ impl Copier<'_> {
 
         let account = self.source.account(id).await.map_err(CopyError::Source)?;
         if account.is_none() && self.may_replace().await? {
-            let messages = self.target.list(id).await.map_err(CopyError::Target)?;
+            let messages = self
+                .target
+                .list(id.inbox())
+                .await
+                .map_err(CopyError::Target)?;
             self.report.lock().removed += messages.len() as u64;
             self.clear_sets(SetOwner::Account(id)).await?;
             self.target

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId};
+use cassmail_mail::{AccountId, Address, FolderKey, MaildropEntry, MessageId};
 use tokio::task::JoinSet;
 
 use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, missing_key, transfer};
@@ -17,18 +17,22 @@ use crate::{Reason, Store, StoreError, StoreResult};
 /// Messages that are removed within one timeout.
 const MAX_REMOVALS: usize = 1000;
 
-/// The messages that the target lists for one account.
-struct TargetListing(BTreeMap<MessageId, MaildropEntry>);
+/// The messages that the target lists in one mail folder of an account.
+struct TargetListing {
+    account: AccountId,
+    folder: FolderKey,
+    entries: BTreeMap<MessageId, MaildropEntry>,
+}
 
 impl TargetListing {
     /// The id of a message of the source in the target, if it is there.
-    fn id_of(&self, account: AccountId, wanted: &MaildropEntry) -> Option<MessageId> {
+    fn id_of(&self, wanted: &MaildropEntry) -> Option<MessageId> {
         let is_it = |id: &MessageId| {
-            self.0
+            self.entries
                 .get(id)
                 .is_some_and(|there| there.uidl() == wanted.uidl() && there.size == wanted.size)
         };
-        [wanted.id, wanted.id.separate_copy_id(account)]
+        [wanted.id, wanted.id.separate_copy_id(self.account)]
             .into_iter()
             .find(is_it)
     }
@@ -60,17 +64,17 @@ impl BodyCheck {
         &self,
         source: &dyn Store,
         target: &dyn Store,
-        account: AccountId,
+        folder: FolderKey,
     ) -> Result<Option<MessageFault>, CopyError> {
         let source_checksum = match self.state {
             CopyState::Written(checksum) => Some(checksum),
             CopyState::Unread | CopyState::Unreadable(_) => {
-                checksum_of(source.open(account, self.source_id))
+                checksum_of(source.open(folder, self.source_id))
                     .await
                     .map_err(CopyError::Source)?
             }
         };
-        let target_checksum = checksum_of(target.open(account, self.target_id))
+        let target_checksum = checksum_of(target.open(folder, self.target_id))
             .await
             .map_err(CopyError::Target)?;
 
@@ -88,16 +92,17 @@ impl Copier<'_> {
         address: &Address,
         account: AccountId,
     ) -> Result<(), CopyError> {
-        let wanted = self.source.list(account).await;
+        let inbox = account.inbox();
+        let wanted = self.source.list(inbox).await;
         let wanted = wanted.map_err(CopyError::Source)?;
         if wanted.is_empty() && self.mirror.is_none() {
             return Ok(());
         }
         let mut states = vec![CopyState::Unread; wanted.len()];
-        let mut listed = self.listed(account).await?;
-        self.remove_others(account, &wanted, &listed).await?;
+        let mut listed = self.listed(account, inbox).await?;
+        self.remove_others(&wanted, &listed).await?;
         let own = |entry: &MaildropEntry| Transfer {
-            account,
+            folder: inbox,
             from: entry.id,
             to: entry.id,
             uidl: entry.imported_uidl.as_deref().cloned(),
@@ -106,7 +111,7 @@ impl Copier<'_> {
         self.write_missing(&wanted, &mut states, &mut listed, own)
             .await?;
         let apart = |entry: &MaildropEntry| Transfer {
-            account,
+            folder: inbox,
             from: entry.id,
             to: entry.id.separate_copy_id(account),
             uidl: Some(entry.uidl()),
@@ -114,20 +119,18 @@ impl Copier<'_> {
         };
         self.write_missing(&wanted, &mut states, &mut listed, apart)
             .await?;
-        self.verify(address, account, &wanted, &states, &listed)
-            .await
+        self.verify(address, &wanted, &states, &listed).await
     }
 
     /// In a pass, removes the messages that the source no longer has.
     async fn remove_others(
         &self,
-        account: AccountId,
         wanted: &[MaildropEntry],
         listed: &TargetListing,
     ) -> Result<(), CopyError> {
-        let kept = wanted.iter().filter_map(|it| listed.id_of(account, it));
+        let kept = wanted.iter().filter_map(|it| listed.id_of(it));
         let kept: BTreeSet<_> = kept.collect();
-        let others = listed.0.keys().filter(|id| !kept.contains(id));
+        let others = listed.entries.keys().filter(|id| !kept.contains(id));
         let others: Vec<_> = others.copied().collect();
         if others.is_empty() || !self.may_replace().await? {
             return Ok(());
@@ -135,18 +138,26 @@ impl Copier<'_> {
         for ids in others.chunks(MAX_REMOVALS) {
             let removed = self
                 .target
-                .remove(account, ids.to_vec(), self.options.timeout);
+                .remove(listed.folder, ids.to_vec(), self.options.timeout);
             let _receipt = removed.await.map_err(CopyError::Target)?;
         }
         self.report.lock().removed += others.len() as u64;
         Ok(())
     }
 
-    async fn listed(&self, account: AccountId) -> Result<TargetListing, CopyError> {
-        let listed = self.target.list(account).await;
+    async fn listed(
+        &self,
+        account: AccountId,
+        folder: FolderKey,
+    ) -> Result<TargetListing, CopyError> {
+        let listed = self.target.list(folder).await;
         let listed = listed.map_err(CopyError::Target)?;
         let by_id = listed.into_iter().map(|entry| (entry.id, entry));
-        Ok(TargetListing(by_id.collect()))
+        Ok(TargetListing {
+            account,
+            folder,
+            entries: by_id.collect(),
+        })
     }
 
     /// Writes the messages that the target does not list, and then lists them again.
@@ -161,13 +172,13 @@ impl Copier<'_> {
         for (at, entry) in wanted.iter().enumerate() {
             let what = how(entry);
             let is_readable = !matches!(states[at], CopyState::Unreadable(_));
-            if is_readable && listed.id_of(what.account, entry).is_none() {
+            if is_readable && listed.id_of(entry).is_none() {
                 missing.push((at, what));
             }
         }
-        let Some(account) = missing.first().map(|(_, what)| what.account) else {
+        if missing.is_empty() {
             return Ok(());
-        };
+        }
         let (source, target, options) = (self.source, self.target, self.options);
         let futures = missing.into_iter().map(|(at, what)| {
             let (source, target) = (Arc::clone(source), Arc::clone(target));
@@ -188,7 +199,7 @@ impl Copier<'_> {
             };
         })
         .await?;
-        *listed = self.listed(account).await?;
+        *listed = self.listed(listed.account, listed.folder).await?;
         Ok(())
     }
 
@@ -196,14 +207,14 @@ impl Copier<'_> {
     async fn verify(
         &self,
         address: &Address,
-        account: AccountId,
         wanted: &[MaildropEntry],
         states: &[CopyState],
         listed: &TargetListing,
     ) -> Result<(), CopyError> {
         let mut faults = BTreeMap::new();
-        let checks = self.verify_listing(account, wanted, states, listed, &mut faults);
-        self.verify_bodies(account, checks, &mut faults).await?;
+        let checks = self.verify_listing(wanted, states, listed, &mut faults);
+        self.verify_bodies(listed.folder, checks, &mut faults)
+            .await?;
 
         let faults = faults.into_iter().map(|(index, what)| CopyFault::Message {
             address: address.clone(),
@@ -218,7 +229,6 @@ impl Copier<'_> {
     /// Returns the bodies that still have to be compared.
     fn verify_listing(
         &self,
-        account: AccountId,
         wanted: &[MaildropEntry],
         states: &[CopyState],
         listed: &TargetListing,
@@ -230,7 +240,7 @@ impl Copier<'_> {
             let mut report = self.report.lock();
             report.octets = report.octets.saturating_add(entry.size);
 
-            let Some(target_id) = listed.id_of(account, entry) else {
+            let Some(target_id) = listed.id_of(entry) else {
                 let fault = match state {
                     CopyState::Unreadable(fault) => fault,
                     CopyState::Written(_) | CopyState::Unread => MessageFault::NotListed,
@@ -263,7 +273,7 @@ impl Copier<'_> {
     /// Compares bodies concurrently, and adds a fault for each that is damaged or differs.
     async fn verify_bodies(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         checks: Vec<BodyCheck>,
         faults: &mut BTreeMap<usize, MessageFault>,
     ) -> Result<(), CopyError> {
@@ -271,12 +281,13 @@ impl Copier<'_> {
             let source = Arc::clone(self.source);
             let target = Arc::clone(self.target);
             async move {
-                let fault = check
-                    .find_fault(&*source, &*target, account)
-                    .await
-                    .or_else(|error| {
-                        missing_key(error).map(|key| Some(MessageFault::MissingKey(key)))
-                    })?;
+                let fault =
+                    check
+                        .find_fault(&*source, &*target, folder)
+                        .await
+                        .or_else(|error| {
+                            missing_key(error).map(|key| Some(MessageFault::MissingKey(key)))
+                        })?;
                 Ok((check.index, fault))
             }
         });

@@ -132,7 +132,7 @@ impl Copier<'_> {
     async fn copy_account(&self, address: Address, id: AccountId) -> Result<(), CopyError> {
         self.copy_settings_of(id).await?;
         self.copy_maildrop(&address, id).await?;
-        match trash_usage(&**self.source, id, Purge::All).await {
+        match trash_usage(&**self.source, id.inbox(), Purge::All).await {
             Ok(trash) => self.report.lock().trashed += trash.messages,
             // A damaged trash must not keep the mail from leaving its store.
             Err(error) if error.kind() == ErrorKind::Corrupt => {

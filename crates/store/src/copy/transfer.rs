@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MessageId, Owner, ReversePath, SurrogateSize, Uidl};
+use cassmail_mail::{Delivery, FolderKey, MessageId, Owner, ReversePath, SurrogateSize, Uidl};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{CopyError, CopyOptions, MessageFault};
@@ -56,7 +56,7 @@ pub(super) enum TransferOutcome {
 /// A message to copy, and its id in the target.
 #[derive(Debug, Clone)]
 pub(super) struct Transfer {
-    pub(super) account: AccountId,
+    pub(super) folder: FolderKey,
     pub(super) from: MessageId,
     pub(super) to: MessageId,
     pub(super) uidl: Option<Uidl>,
@@ -126,7 +126,7 @@ pub(super) async fn transfer(
     what: Transfer,
     options: CopyOptions,
 ) -> Result<TransferOutcome, CopyError> {
-    let body = source.open(what.account, what.from);
+    let body = source.open(what.folder, what.from);
     let written = match write_body(body, &*target, what.to).await {
         Ok(Some(written)) => written,
         Ok(None) => return Ok(TransferOutcome::Unreadable(MessageFault::DamagedAtSource)),
@@ -137,7 +137,7 @@ pub(super) async fn transfer(
     };
 
     let owner = Owner {
-        account: what.account,
+        folder: what.folder,
         recipient: None,
         uidl: what.uidl,
     };

@@ -204,8 +204,10 @@ impl StoredData {
         self.addresses.insert(address.clone(), removed);
         self.accounts.remove(&id);
         self.usage.remove(&id);
-        self.listed.retain(|(account, _), _| *account != id);
-        self.trash.retain(|(account, _), _| *account != id);
+
+        let inbox = id.inbox();
+        self.listed.retain(|(folder, _), _| *folder != inbox);
+        self.trash.retain(|(folder, _), _| *folder != inbox);
         self.drop_unowned_bodies();
         Ok(())
     }

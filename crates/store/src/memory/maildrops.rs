@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::{Bytes, BytesMut};
-use cassmail_mail::{AccountId, Delivery, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 
 use super::{ListedMessage, MemoryStore, StoreHandle, StoredData};
 use crate::queue::QueueEntry;
@@ -29,23 +29,23 @@ impl Maildrops for MemoryStore {
         })
     }
 
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.verb("list the mailbox", move |data| Ok(data.list(account)))
+    fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
+        self.verb("list the mailbox", move |data| Ok(data.list(folder)))
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
-        self.verb("open the message", move |data| data.open(account, id))
+    fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
+        self.verb("open the message", move |data| data.open(folder, id))
     }
 
     fn remove(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         self.verb("remove messages", move |data| {
             for id in &ids {
-                data.listed.remove(&(account, *id));
+                data.listed.remove(&(folder, *id));
             }
             data.drop_unowned_bodies();
             Ok(Removed::asserted_removed(ids.len()))
@@ -67,9 +67,9 @@ impl StoredData {
         }
     }
 
-    pub(super) fn list(&self, account: AccountId) -> Vec<MaildropEntry> {
-        let of_account = self.listed.iter().filter(|((a, _), _)| *a == account);
-        let entry = |(&(_, id), listed): (&(AccountId, MessageId), &ListedMessage)| {
+    pub(super) fn list(&self, folder: FolderKey) -> Vec<MaildropEntry> {
+        let of_folder = self.listed.iter().filter(|((key, _), _)| *key == folder);
+        let entry = |(&(_, id), listed): (&(FolderKey, MessageId), &ListedMessage)| {
             let stored = size_of_body(self.bodies.get(&id).map_or(0, Bytes::len));
             let surrogate = self.surrogate_sizes.get(&id).copied();
             let recipient = listed.recipient.as_ref();
@@ -80,11 +80,11 @@ impl StoredData {
                 imported_uidl: listed.imported_uidl.clone().map(Box::new),
             }
         };
-        of_account.map(entry).collect()
+        of_folder.map(entry).collect()
     }
 
-    fn open(&self, account: AccountId, id: MessageId) -> Result<Box<dyn BodyReader>, ErrorKind> {
-        let listed = self.listed.get(&(account, id)).ok_or(ErrorKind::Missing)?;
+    fn open(&self, folder: FolderKey, id: MessageId) -> Result<Box<dyn BodyReader>, ErrorKind> {
+        let listed = self.listed.get(&(folder, id)).ok_or(ErrorKind::Missing)?;
         let stored = self.stored_body(id)?;
         Ok(Box::new(DeliveredBody::new(
             stored,
@@ -112,7 +112,7 @@ impl StoredData {
         }
         let entries = QueueEntry::of_message(id, &delivery, size_of_body(body.len()));
         let mut owners = delivery.owners;
-        owners.retain(|owner| self.accounts.contains_key(&owner.account));
+        owners.retain(|owner| self.accounts.contains_key(&owner.folder.account_of_inbox()));
         if owners.is_empty() && entries.is_empty() {
             return Err(ErrorKind::Missing);
         }
@@ -122,7 +122,7 @@ impl StoredData {
                 recipient: owner.recipient,
                 imported_uidl: owner.uidl,
             };
-            self.listed.insert((owner.account, id), listed);
+            self.listed.insert((owner.folder, id), listed);
         }
         self.bodies.insert(id, body.clone());
         let surrogate_size = delivery.surrogate_size.map(|size| (id, size));
@@ -212,7 +212,7 @@ impl BodyReader for MemoryReader {
 mod tests {
     use std::time::Duration;
 
-    use cassmail_mail::{IdMinter, NodeId, Owner, ReversePath, UnixTime};
+    use cassmail_mail::{AccountId, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 
     use super::*;
     use crate::directory::Credentials;
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(error.kind(), ErrorKind::Unavailable(Reason::Full));
 
         let removed = store
-            .remove(alice, vec![first], STORE_TIMEOUT)
+            .remove(alice.inbox(), vec![first], STORE_TIMEOUT)
             .await
             .unwrap();
         assert_eq!(removed.count(), 1);
@@ -257,7 +257,7 @@ mod tests {
         let mut writer = store.begin(id).await?;
         writer.write(Bytes::from_static(b"ten octets")).await?;
         let owner = Owner {
-            account,
+            folder: account.inbox(),
             recipient: None,
             uidl: None,
         };

@@ -23,7 +23,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, EntryId, MessageId, RemoteDelivery, Uidl, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, EntryId, FolderKey, MessageId, RemoteDelivery, Uidl, UnixTime,
+};
 use parking_lot::Mutex;
 
 use crate::directory::{AddressEntry, Credentials, Profile};
@@ -74,10 +76,10 @@ struct StoreHandle {
 struct StoredData {
     addresses: BTreeMap<Address, AddressEntry>,
     accounts: BTreeMap<AccountId, (Profile, Credentials)>,
-    /// Ordered by account, then id: a listing is a part of it.
-    listed: BTreeMap<(AccountId, MessageId), ListedMessage>,
+    /// Ordered by folder, then id: a listing is a part of it.
+    listed: BTreeMap<(FolderKey, MessageId), ListedMessage>,
     /// With the recipient of each message.
-    trash: BTreeMap<(AccountId, MessageId), (TrashEntry, Option<Address>)>,
+    trash: BTreeMap<(FolderKey, MessageId), (TrashEntry, Option<Address>)>,
     queue: BTreeMap<EntryId, QueueEntry>,
     /// How the messages of the queue are sent.
     remote: BTreeMap<MessageId, RemoteDelivery>,

@@ -1,6 +1,6 @@
 //! The trash of the store in memory.
 
-use cassmail_mail::{AccountId, MessageId, Removed};
+use cassmail_mail::{FolderKey, MessageId, Removed};
 
 use super::MemoryStore;
 use crate::trash::{Purge, Trash, TrashEntry, TrashKey, TrashTimes};
@@ -9,16 +9,16 @@ use crate::{BodyReader, DeliveredBody, ErrorKind, StoreFuture, Timeout, Usage};
 impl Trash for MemoryStore {
     fn trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         times: TrashTimes,
         _timeout: Timeout,
     ) -> StoreFuture<'_, Removed> {
         self.verb("remove messages", move |data| {
-            for message in data.list(account) {
+            for message in data.list(folder) {
                 let id = message.id;
                 if ids.contains(&id)
-                    && let Some(listed) = data.listed.remove(&(account, id))
+                    && let Some(listed) = data.listed.remove(&(folder, id))
                 {
                     let key = TrashKey { bucket: id, id };
                     let entry = TrashEntry {
@@ -26,7 +26,7 @@ impl Trash for MemoryStore {
                         message,
                         times,
                     };
-                    data.trash.insert((account, id), (entry, listed.recipient));
+                    data.trash.insert((folder, id), (entry, listed.recipient));
                 }
             }
             Ok(Removed::asserted_removed(ids.len()))
@@ -35,7 +35,7 @@ impl Trash for MemoryStore {
 
     fn list_trash(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         before: Option<TrashKey>,
         limit: usize,
     ) -> StoreFuture<'_, Vec<TrashEntry>> {
@@ -43,7 +43,7 @@ impl Trash for MemoryStore {
             let entries = data
                 .trash
                 .iter()
-                .filter(|((owner, _), _)| *owner == account)
+                .filter(|((owner, _), _)| *owner == folder)
                 .rev()
                 .map(|(_, (entry, _))| entry)
                 .filter(|entry| before.is_none_or(|key| entry.key < key))
@@ -56,25 +56,25 @@ impl Trash for MemoryStore {
 
     fn open_trashed(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         key: TrashKey,
     ) -> StoreFuture<'_, Box<dyn BodyReader>> {
         self.verb("open the message", move |data| {
             let (_, recipient) = data
                 .trash
-                .get(&(account, key.id))
+                .get(&(folder, key.id))
                 .ok_or(ErrorKind::Missing)?;
             let body = DeliveredBody::new(data.stored_body(key.id)?, recipient.as_ref());
             Ok(Box::new(body) as Box<dyn BodyReader>)
         })
     }
 
-    fn purge<'a>(&'a self, account: AccountId, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
+    fn purge<'a>(&'a self, folder: FolderKey, selection: Purge<'a>) -> StoreFuture<'a, Usage> {
         self.verb("purge the trash", move |data| {
             let messages: Vec<_> = data
                 .trash
                 .extract_if(.., |(owner, _), (entry, _)| {
-                    *owner == account && selection.selects(entry.key.id, entry.times)
+                    *owner == folder && selection.selects(entry.key.id, entry.times)
                 })
                 .map(|(_, (entry, _))| entry.message)
                 .collect();

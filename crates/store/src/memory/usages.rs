@@ -8,7 +8,7 @@ use crate::{MailboxCount, StoreFuture, Usage, Usages};
 impl Usages for MemoryStore {
     fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         let usage = self.verb("read the exact quota usage", move |data| {
-            Ok(Usage::of(&data.list(account)))
+            Ok(Usage::of(&data.list(account.inbox())))
         });
         (!self.is_shared).then_some(usage)
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 
 use crate::{MailboxView, StoreFuture};
 
@@ -14,11 +14,11 @@ pub struct Timeout(pub Duration);
 /// The guard that [`Maildrops::pin_listing`] returns.
 pub type ListingPin = Box<dyn Send + Sync>;
 
-/// The maildrops of all accounts.
+/// The messages of all mail folders. A folder exists as long as its account does.
 pub trait Maildrops: Send + Sync {
     /// Begins a message and returns its writer.
     ///
-    /// *Promise*: what is written belongs to no account until it is committed, and takes no more
+    /// *Promise*: what is written belongs to no folder until it is committed, and takes no more
     /// memory than a few pieces. *Retry*: starts over. *Crash*: leaves nothing that is listed.
     /// *Errors*: `Unavailable(Full)` when there is no room for messages. *Cancel*: nothing is left.
     fn begin(&self, id: MessageId) -> StoreFuture<'_, Box<dyn MessageWriter>>;
@@ -31,29 +31,29 @@ pub trait Maildrops: Send + Sync {
         self.begin(id)
     }
 
-    /// Lists the messages of an account, in the order of their ids.
+    /// Lists the messages of a folder, in the order of their ids.
     ///
     /// *Promise*: every message whose commit was acknowledged before the call and whose removal was
     /// not begun is listed, once, with the size of the body that [`Maildrops::open`] returns, and
-    /// with that of its surrogate if it was committed with one; an account that does not exist has
+    /// with that of its surrogate if it was committed with one; a folder that does not exist has
     /// no messages. *Errors*: never a partial list. *Cancel*: harmless.
-    fn list(&self, account: AccountId) -> StoreFuture<'_, Vec<MaildropEntry>>;
+    fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>>;
 
-    /// Lists the messages of an account with the view of a look-up of this account.
+    /// Lists the messages of an INBOX with the view of a look-up of its account.
     ///
     /// *Promise*: that of [`Maildrops::list`], as if it had been called with the look-up. So a
     /// message that was committed since may be missing.
     fn list_from(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         _view: MailboxView,
     ) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.list(account)
+        self.list(folder)
     }
 
-    /// Lets the store remember where the messages of an account are, from its next listing until
+    /// Lets the store remember where the messages of a folder are, from its next listing until
     /// the pin is dropped. That changes only the cost of reading and removing them.
-    fn pin_listing(&self, _account: AccountId) -> Option<ListingPin> {
+    fn pin_listing(&self, _folder: FolderKey) -> Option<ListingPin> {
         None
     }
 
@@ -61,11 +61,11 @@ pub trait Maildrops: Send + Sync {
     ///
     /// *Promise*: the bytes are those that were written, verified against their checksum before
     /// they are returned; an open reader continues when the message is removed meanwhile. *Errors*:
-    /// `Missing` when the account has no such message (any more), `Corrupt` when the bytes do not
+    /// `Missing` when the folder has no such message (any more), `Corrupt` when the bytes do not
     /// verify. *Cancel*: harmless.
-    fn open(&self, account: AccountId, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>>;
+    fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>>;
 
-    /// Removes messages of one account permanently.
+    /// Removes messages of one folder permanently.
     ///
     /// *Promise*: with the receipt they are removed and no crash restores them; other owners keep
     /// theirs; space is freed later. Ids that are not listed are no error. *Retry*: harmless, at
@@ -73,7 +73,7 @@ pub trait Maildrops: Send + Sync {
     /// some may be removed. *Cancel*: as a crash.
     fn remove(
         &self,
-        account: AccountId,
+        folder: FolderKey,
         ids: Vec<MessageId>,
         timeout: Timeout,
     ) -> StoreFuture<'_, Removed>;

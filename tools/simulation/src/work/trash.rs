@@ -20,11 +20,12 @@ pub(crate) async fn kept_texts(
     };
 
     let mut bodies = Vec::new();
-    for message in store.list(id).await? {
-        bodies.push((message.uidl(), store.open(id, message.id)));
+    let inbox = id.inbox();
+    for message in store.list(inbox).await? {
+        bodies.push((message.uidl(), store.open(inbox, message.id)));
     }
-    for entry in store.list_trash(id, None, usize::MAX).await? {
-        bodies.push((entry.message.uidl(), store.open_trashed(id, entry.key)));
+    for entry in store.list_trash(inbox, None, usize::MAX).await? {
+        bodies.push((entry.message.uidl(), store.open_trashed(inbox, entry.key)));
     }
 
     let mut texts = BTreeMap::new();

@@ -168,7 +168,7 @@ async fn a_poll_takes_no_round_trip_and_removing_a_thousand_messages_one() {
     let ids = server.list(site.ann).await.expect("a listing");
     assert_eq!(ids.len(), 1000);
     let duration = site
-        .time(server.store.remove(site.ann, ids, STORE_TIMEOUT))
+        .time(server.store.remove(site.ann.inbox(), ids, STORE_TIMEOUT))
         .await;
     assert_eq!(round_trips(duration), 1);
     assert_eq!(server.list(site.ann).await.expect("a listing"), []);

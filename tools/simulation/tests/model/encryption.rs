@@ -292,7 +292,7 @@ async fn an_interrupted_scrub_without_keys_counts_mailboxes_trash_and_queue() {
         let trashed = vec![server.deliver(&[ann], size).await];
         let _receipt = server
             .store
-            .trash(ann, trashed, times, STORE_TIMEOUT)
+            .trash(ann.inbox(), trashed, times, STORE_TIMEOUT)
             .await
             .unwrap();
         let queued = server.mint();

@@ -145,7 +145,7 @@ impl FaultScenario {
         let remove = async || {
             server
                 .store
-                .remove(a, vec![ids[0], ids[2]], STORE_TIMEOUT)
+                .remove(a.inbox(), vec![ids[0], ids[2]], STORE_TIMEOUT)
                 .await
         };
         assert_eq!(self.insist(remove).await.count(), 2, "{fault:?}");

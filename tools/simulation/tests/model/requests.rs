@@ -85,7 +85,9 @@ async fn a_poll_costs_a_look_up_and_a_bucket() {
         }
         let poll = async {
             let found = server.store.look_up(alice).await.expect("an answer");
-            let listed = server.store.list_from(alice, found.expect("alice").view);
+            let listed = server
+                .store
+                .list_from(alice.inbox(), found.expect("alice").view);
             assert_eq!(listed.await.expect("a listing").len(), count);
         };
         assert_eq!(server.cost(poll).await, 2);
@@ -100,11 +102,14 @@ async fn a_listed_small_mail_is_read_by_one_request_and_a_hundred_are_removed_by
     for _ in 0..100 {
         ids.push(server.deliver(&[alice], 1000).await);
     }
-    server.store.list(alice).await.expect("a listing");
+    server.store.list(alice.inbox()).await.expect("a listing");
     let read = async { assert_eq!(server.read(alice, ids[7]).await.expect("a body"), 1000) };
     assert_eq!(server.cost(read).await, 1);
     let remove = async {
-        let removed = server.store.remove(alice, ids.clone(), STORE_TIMEOUT).await;
+        let removed = server
+            .store
+            .remove(alice.inbox(), ids.clone(), STORE_TIMEOUT)
+            .await;
         assert_eq!(removed.expect("a receipt").count(), 100);
     };
     // All rows at once; then the directory, and another bucket, since this one is full of
@@ -125,12 +130,12 @@ async fn a_body_in_chunks_leaves_nothing_behind_when_its_last_owner_removes_it()
         assert_eq!(removed.expect("a receipt").count(), 1);
         server.store.settled().await;
     };
-    remove(alice, own).await;
+    remove(alice.inbox(), own).await;
     assert_eq!(cluster.count("blob", "id"), 3);
-    remove(alice, shared).await;
+    remove(alice.inbox(), shared).await;
     assert_eq!(cluster.count("blob", "id"), 3);
     assert_eq!(server.read(bob, shared).await.expect("a body"), 300_000);
-    remove(bob, shared).await;
+    remove(bob.inbox(), shared).await;
     assert_eq!(cluster.count("blob", "id"), 0);
     assert_eq!(cluster.count("blob_ref", "id"), 0);
 }
@@ -144,23 +149,44 @@ async fn a_maildrop_that_was_emptied_is_cheap_again_after_an_hour() {
         for _ in 0..300 {
             ids.push(server.deliver(&[alice], 100).await);
         }
-        assert_eq!(server.store.list(alice).await.expect("listed").len(), 300);
-        let removed = server.store.remove(alice, ids, STORE_TIMEOUT).await;
+        assert_eq!(
+            server
+                .store
+                .list(alice.inbox())
+                .await
+                .expect("listed")
+                .len(),
+            300
+        );
+        let removed = server.store.remove(alice.inbox(), ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), 300, "{round}");
         server.store.settled().await;
     }
     assert!(cluster.count("mbox_dir", "uid") >= 4);
     for minutes in [0, 61, 2, 2] {
         cluster.pass(Duration::from_mins(minutes)).await;
-        assert!(server.store.list(alice).await.expect("listed").is_empty());
+        assert!(
+            server
+                .store
+                .list(alice.inbox())
+                .await
+                .expect("listed")
+                .is_empty()
+        );
         server.store.settled().await;
     }
     assert_eq!(cluster.count("mbox_dir", "uid"), 1);
-    let list = async { assert!(server.store.list(alice).await.expect("listed").is_empty()) };
+    let list = async {
+        let listed = server.store.list(alice.inbox()).await.expect("listed");
+        assert!(listed.is_empty());
+    };
     assert_eq!(server.cost(list).await, 2);
     // What comes now is found.
     let id = server.deliver(&[alice], 100).await;
-    assert_eq!(server.store.list(alice).await.expect("listed")[0].id, id);
+    assert_eq!(
+        server.store.list(alice.inbox()).await.expect("listed")[0].id,
+        id
+    );
 }
 
 #[tokio::test]
@@ -184,7 +210,7 @@ async fn other_listings_do_not_make_an_open_session_dearer() {
     let bob = server.account("bob").await;
     let id = server.deliver(&[alice, bob], 100).await;
 
-    let _session = server.store.pin_listing(alice);
+    let _session = server.store.pin_listing(alice.inbox());
     for account in [alice, bob] {
         server.list(account).await.expect("a listing");
     }

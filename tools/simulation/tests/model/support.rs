@@ -176,13 +176,13 @@ impl TestServer {
     }
 
     pub(crate) async fn list(&self, account: AccountId) -> StoreResult<Vec<MessageId>> {
-        let listed = self.store.list(account).await?;
+        let listed = self.store.list(account.inbox()).await?;
         Ok(listed.into_iter().map(|entry| entry.id).collect())
     }
 
     /// The number of bytes of a message.
     pub(crate) async fn read(&self, account: AccountId, id: MessageId) -> StoreResult<usize> {
-        let mut body = self.store.open(account, id).await?;
+        let mut body = self.store.open(account.inbox(), id).await?;
         let mut bytes = 0;
         while let Some(piece) = body.next().await? {
             bytes += piece.len();
@@ -193,7 +193,7 @@ impl TestServer {
     /// Removes messages, and waits for what the store does about that in the background.
     pub(crate) async fn remove(&self, account: AccountId, ids: Vec<MessageId>) {
         let count = ids.len();
-        let removed = self.store.remove(account, ids, STORE_TIMEOUT).await;
+        let removed = self.store.remove(account.inbox(), ids, STORE_TIMEOUT).await;
         assert_eq!(removed.expect("a receipt").count(), count);
         self.store.settled().await;
     }
@@ -208,8 +208,8 @@ pub(crate) fn new_account(name: &str) -> NewAccount {
 }
 
 pub(crate) fn delivery(id: MessageId, accounts: &[AccountId]) -> Delivery {
-    let owner = |&account| Owner {
-        account,
+    let owner = |account: &AccountId| Owner {
+        folder: account.inbox(),
         recipient: None,
         uidl: None,
     };

@@ -60,7 +60,7 @@ impl Site {
         };
         self.servers[server]
             .store
-            .trash(self.ann, self.ids.clone(), times, STORE_TIMEOUT)
+            .trash(self.ann.inbox(), self.ids.clone(), times, STORE_TIMEOUT)
             .await
             .map(drop)
     }
@@ -70,7 +70,7 @@ impl Site {
         let store = &self.servers[0].store;
         let now = self.cluster.clock.wall().after(DAY * days);
         let totals = store
-            .purge(self.ann, Purge::Expired(now, &|_| true))
+            .purge(self.ann.inbox(), Purge::Expired(now, &|_| true))
             .await?;
         store.settled().await;
         Ok(totals.messages)
@@ -80,8 +80,8 @@ impl Site {
     async fn read(&self, server: usize) -> StoreResult<Vec<usize>> {
         let store = &self.servers[server].store;
         let mut sizes = Vec::new();
-        for entry in store.list_trash(self.ann, None, 10).await? {
-            let mut body = store.open_trashed(self.ann, entry.key).await?;
+        for entry in store.list_trash(self.ann.inbox(), None, 10).await? {
+            let mut body = store.open_trashed(self.ann.inbox(), entry.key).await?;
             let mut size = 0;
             while let Some(piece) = body.next().await? {
                 size += piece.len();
@@ -316,7 +316,7 @@ async fn a_node_whose_clock_stays_ahead_purges_nothing_early() {
         assert_eq!(
             server_ahead
                 .store
-                .purge(site.ann, purge)
+                .purge(site.ann.inbox(), purge)
                 .await
                 .unwrap()
                 .messages,

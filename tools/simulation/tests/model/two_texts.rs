@@ -31,7 +31,7 @@ async fn one_of_the_texts_stays_whole_in_a_mailbox_and_in_the_queue() {
         cluster.pass(Duration::from_mins(2)).await;
 
         let reader = cluster.server(0).await;
-        let listing = reader.store.list(ann).await.unwrap();
+        let listing = reader.store.list(ann.inbox()).await.unwrap();
         let size = reader.read(ann, local).await.unwrap();
         assert_eq!(
             (listing.len(), listing[0].size),

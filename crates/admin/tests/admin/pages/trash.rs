@@ -30,7 +30,7 @@ async fn with_trash() -> (TestApi, String) {
     let bob = AccountId::of(&"bob@here.example".parse().unwrap(), 1);
     let ids = api
         .store
-        .list(bob)
+        .list(bob.inbox())
         .await
         .unwrap()
         .iter()
@@ -44,7 +44,7 @@ async fn with_trash() -> (TestApi, String) {
     };
     assert_eq!(
         api.store
-            .trash(bob, ids, times, Timeout(two_weeks))
+            .trash(bob.inbox(), ids, times, Timeout(two_weeks))
             .await
             .unwrap()
             .count(),

@@ -167,7 +167,10 @@ impl Administration {
         let receiver = Receiver::new(status.id, status.quota);
         match self.quotas.quota_usage(receiver).await? {
             unlimited if unlimited.limits.are_none() && self.store.address_ttl().is_some() => {
-                let entries = self.store.list_from(status.id, status.view.clone()).await?;
+                let entries = self
+                    .store
+                    .list_from(status.id.inbox(), status.view.clone())
+                    .await?;
                 Ok(QuotaUsage {
                     used: Some(Usage::of(&entries)),
                     ..unlimited

@@ -358,7 +358,7 @@ impl Administration {
             return None;
         };
         self.recorder.as_ref()?;
-        let entries = self.store.list(*id).await.ok()?;
+        let entries = self.store.list(id.inbox()).await.ok()?;
         Some((*id, entries.iter().map(|entry| entry.id).collect()))
     }
 

@@ -81,10 +81,11 @@ impl Administration {
     }
 
     async fn count_trash(&self, id: AccountId, limit: Option<usize>) -> StoreResult<Usage> {
+        let inbox = id.inbox();
         let Some(limit) = limit else {
-            return trash_usage(&*self.store, id, Purge::All).await;
+            return trash_usage(&*self.store, inbox, Purge::All).await;
         };
-        let entries = self.store.list_trash(id, None, limit).await?;
+        let entries = self.store.list_trash(inbox, None, limit).await?;
         let sizes = entries.iter().map(|one| Usage::of_one(one.message.size));
         Ok(sizes.fold(Usage::default(), Usage::plus))
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cassmail_directory::Receiver;
 use cassmail_headers::{Fields, decoded};
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
+use cassmail_mail::{AccountId, Address, FolderKey, MaildropEntry, MessageId, Uidl, UnixTime};
 use cassmail_store::directory::DomainEntry;
 use cassmail_store::traces::RemovedBy;
 use cassmail_store::{
@@ -74,14 +74,14 @@ pub struct MailboxExport {
     /// Its messages at the beginning.
     pub entries: Vec<MaildropEntry>,
     store: Arc<dyn Store>,
-    account: AccountId,
+    folder: FolderKey,
 }
 
 impl MailboxExport {
     /// Opens a message; `Missing` if it was removed meanwhile. The future can be a task of its own.
     pub fn open(&self, id: MessageId) -> StoreFuture<'static, Box<dyn BodyReader>> {
-        let (store, account) = (Arc::clone(&self.store), self.account);
-        Box::pin(async move { store.open(account, id).await })
+        let (store, folder) = (Arc::clone(&self.store), self.folder);
+        Box::pin(async move { store.open(folder, id).await })
     }
 }
 
@@ -148,9 +148,10 @@ impl Administration {
     ) -> AdminResult<Vec<BTreeMap<String, String>>> {
         let (address, Receiver { account, .. }) = self.receiver(address).await?;
         tracing::info!(event = event::MAILBOX_READ, user = %address, messages = ids.len());
+        let inbox = account.inbox();
         let mut found = Vec::new();
         for &id in ids {
-            found.push(read_fields(self.store.open(account, id), names).await?);
+            found.push(read_fields(self.store.open(inbox, id), names).await?);
         }
         Ok(found)
     }
@@ -164,7 +165,7 @@ impl Administration {
         Ok(MailboxExport {
             entries,
             store: Arc::clone(&self.store),
-            account: receiver.account,
+            folder: receiver.account.inbox(),
         })
     }
 
@@ -184,7 +185,7 @@ impl Administration {
         id: MessageId,
     ) -> AdminResult<Box<dyn BodyReader>> {
         let (address, receiver) = self.receiver(address).await?;
-        match self.store.open(receiver.account, id).await {
+        match self.store.open(receiver.account.inbox(), id).await {
             Ok(body) => {
                 tracing::info!(event = event::MAILBOX_READ, user = %address, message.id = %id);
                 Ok(body)

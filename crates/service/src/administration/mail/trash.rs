@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{AccountId, Address, Domain};
+use cassmail_mail::{AccountId, Address, Domain, FolderKey};
 use cassmail_store::directory::DomainEntry;
 use cassmail_store::trash::{
     Purge, TrashEntry, TrashKey, note_domain_trash, put_trash_days, trash_usage,
@@ -72,7 +72,7 @@ impl Administration {
         if self.trash.days().await?.is_none() {
             return Ok(None);
         }
-        match trash_usage(&*self.store, account, Purge::All).await {
+        match trash_usage(&*self.store, account.inbox(), Purge::All).await {
             Err(error) if error.kind() == ErrorKind::Corrupt => Ok(None),
             usage => Ok(Some(usage?)),
         }
@@ -87,7 +87,8 @@ impl Administration {
         field_names: &[String],
     ) -> AdminResult<Vec<(TrashEntry, BTreeMap<String, String>)>> {
         let (account, profile, _) = self.account(address).await?;
-        let entries = self.store.list_trash(account, before, limit).await?;
+        let inbox = account.inbox();
+        let entries = self.store.list_trash(inbox, before, limit).await?;
         let mut page: Vec<_> = entries
             .into_iter()
             .map(|entry| (entry, BTreeMap::new()))
@@ -98,7 +99,7 @@ impl Administration {
             tracing::info!(event = event::MAILBOX_READ, %user, messages = page.len());
             for (entry, fields) in &mut page {
                 *fields =
-                    read_fields(self.store.open_trashed(account, entry.key), field_names).await?;
+                    read_fields(self.store.open_trashed(inbox, entry.key), field_names).await?;
             }
         }
         Ok(page)
@@ -106,25 +107,28 @@ impl Administration {
 
     /// Number and size of what [`Self::empty_trash`] would delete.
     pub async fn trash_usage(&self, owner: TrashOwner, purge: Purge<'_>) -> AdminResult<Usage> {
-        self.sum_over(owner, &|id| Box::pin(trash_usage(&*self.store, id, purge)))
-            .await
+        self.sum_over(owner, &|folder| {
+            Box::pin(trash_usage(&*self.store, folder, purge))
+        })
+        .await
     }
 
     /// Deletes messages from the trash; returns their number and size.
     pub async fn empty_trash(&self, owner: TrashOwner, purge: Purge<'_>) -> AdminResult<Usage> {
-        self.sum_over(owner, &|id| self.store.purge(id, purge))
+        self.sum_over(owner, &|folder| self.store.purge(folder, purge))
             .await
     }
 
-    /// Sums `usage_of` over the accounts of an owner.
+    /// Sums `usage_of` over the INBOXes of the accounts of an owner.
     async fn sum_over<'a>(
         &self,
         owner: TrashOwner,
-        usage_of: &(dyn Fn(AccountId) -> StoreFuture<'a, Usage> + Sync),
+        usage_of: &(dyn Fn(FolderKey) -> StoreFuture<'a, Usage> + Sync),
     ) -> AdminResult<Usage> {
         let domains = match owner {
             TrashOwner::Account(address) => {
-                return Ok(usage_of(self.account(&address).await?.0).await?);
+                let (account, ..) = self.account(&address).await?;
+                return Ok(usage_of(account.inbox()).await?);
             }
             TrashOwner::Domain(name) => vec![self.hosted(&name).await?],
             TrashOwner::All => self.domains().await?,
@@ -132,7 +136,7 @@ impl Administration {
 
         let mut sum = Usage::default();
         for domain in domains {
-            let read = |(_, id)| async move { Ok(usage_of(id).await?) };
+            let read = |(_, id): (_, AccountId)| async move { Ok(usage_of(id.inbox()).await?) };
             let walk = AccountWalk::new(&domain.name);
             let (_, usages) = walk.finish(&*self.store, read).await?;
             sum = usages.into_iter().fold(sum, Usage::plus);

@@ -417,9 +417,10 @@ impl TraceSearch {
         ids: &[MessageId],
     ) -> StoreResult<MessageLocation> {
         let found = self.store.account(account).await?;
-        let listed = self.store.list(account).await?;
+        let inbox = account.inbox();
+        let listed = self.store.list(inbox).await?;
         let is_listed = listed.iter().any(|entry| ids.contains(&entry.id));
-        let (mut pages, mut is_in_trash) = (trash_pages(&*self.store, account), false);
+        let (mut pages, mut is_in_trash) = (trash_pages(&*self.store, inbox), false);
         while !(is_listed || is_in_trash)
             && let Some(page) = pages.try_next().await?
         {

@@ -123,7 +123,7 @@ impl Quotas {
         limits: QuotaLimits,
     ) -> StoreResult<Usage> {
         let basis = self.before_listing(account);
-        let entries = self.store.list(account).await?;
+        let entries = self.store.list(account.inbox()).await?;
         self.listed(account, limits, basis, &entries);
         Ok(Usage::of(&entries))
     }

@@ -79,7 +79,7 @@ pub async fn recount(
                 continue;
             }
             let stored = store.usage(id).await?;
-            let usage = Usage::of(&store.list(id).await?);
+            let usage = Usage::of(&store.list(id.inbox()).await?);
             found.full += is_full(usage);
             if stored.is_some_and(|stored| !limits.is_outdated(stored.usage, usage)) {
                 continue;

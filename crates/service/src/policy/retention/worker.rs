@@ -318,7 +318,7 @@ impl RetentionWorker {
                 continue;
             };
             if let Some(found) = self.find(id, &mut domains, proposed).await? {
-                let entries = self.store.list(found.id).await?;
+                let entries = self.store.list(found.id.inbox()).await?;
                 all.push(due_of(found, &entries, today));
             }
         }
@@ -346,7 +346,7 @@ impl RetentionWorker {
                 >= times.kept_until.since(times.removed_at)
         };
         self.store
-            .purge(id, Purge::Expired(today.time, &is_proven))
+            .purge(id.inbox(), Purge::Expired(today.time, &is_proven))
             .await
             .map(drop)
     }

@@ -273,7 +273,7 @@ impl Hoster {
         let count = fetched.len();
         assert_eq!(
             self.store
-                .remove(id, fetched, STORE_TIMEOUT)
+                .remove(id.inbox(), fetched, STORE_TIMEOUT)
                 .await
                 .unwrap()
                 .count(),

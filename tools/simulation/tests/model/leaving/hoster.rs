@@ -238,14 +238,14 @@ impl Hoster {
 
     pub(super) async fn check_kept_mail(&self) {
         for account in self.accounts.values() {
-            let listed = self.store.list(account.id).await.unwrap();
+            let listed = self.store.list(account.id.inbox()).await.unwrap();
             assert!(
                 listed.iter().map(|entry| &entry.id).eq(&account.mail),
                 "seed {}",
                 self.seed
             );
             for &id in &account.mail {
-                let mut body = self.store.open(account.id, id).await.unwrap();
+                let mut body = self.store.open(account.id.inbox(), id).await.unwrap();
                 assert_eq!(body.next().await.unwrap().unwrap(), marker(id));
             }
         }
