@@ -26,13 +26,13 @@ const REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 pub(super) async fn resolve(
     administration: &Administration,
     account: AccountId,
-    limits: QuotaLimits,
     imported: &ImportedMessages,
 ) -> StoreResult<usize> {
     let store = &*administration.store;
+    // Without limits, the quota keeps the caller's count, which lacks the hidden messages.
     let mut listing = administration
         .mailboxes()
-        .list_stored(account, limits)
+        .list_stored(account, QuotaLimits::default())
         .await?;
 
     let folder = listing.folder();

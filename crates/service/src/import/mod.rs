@@ -145,9 +145,9 @@ impl Importer {
     pub async fn begin(&self, address: &Address, old: &OldMailbox) -> AdminResult<ImportPlan> {
         let (account, profile, _) = self.administration.account(address).await?;
         let store = &*self.administration.store;
-        let (quota_usage, entries) = self.administration.contents(address).await?;
+        let (_, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.record_imported(address, &entries).await?;
-        collisions::resolve(&self.administration, account, quota_usage.limits, &imported).await?;
+        collisions::resolve(&self.administration, account, &imported).await?;
         let origins = import_origins(store, account).await?;
         let here = Inventory::new(store, account, &entries, imported, origins);
         let found = matching::compare(here, old, profile.awaits_import).await?;
@@ -233,7 +233,7 @@ impl Importer {
         let (quota_usage, entries) = self.administration.contents(address).await?;
         let (all, imported) = self.record_imported(address, &entries).await?;
         let (account, mut profile, _) = self.administration.account(address).await?;
-        if collisions::resolve(&self.administration, account, quota_usage.limits, &all).await? > 0 {
+        if collisions::resolve(&self.administration, account, &all).await? > 0 {
             return Err(AdministrationError::ConcurrentImport(address.clone()));
         }
         self.record_headers(account, &entries).await?;
