@@ -104,7 +104,11 @@ fn accounts_are_managed_as_the_manual_describes_while_the_server_is_stopped() {
     };
     machine.install();
     machine.run(&format!("{SETUP} --no-start")).assert_success();
+
+    // The page begins without a store, and with nothing that leads to its domain.
     machine.typed("rm -r /var/lib/cassmail/cassmail-data");
+    machine.typed("sed -i '/^to = /d' /etc/cassmail/cassmail.toml");
+
     let user = User::of(&machine);
     for mut step in manual_steps("manual/accounts.md") {
         if let ManualStep::Run { command, .. } = &mut step {
