@@ -74,7 +74,7 @@ fn address(piece: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The position of the bracket in front of an address.
-fn angle_in(piece: &[u8]) -> Option<usize> {
+pub(crate) fn angle_in(piece: &[u8]) -> Option<usize> {
     let mut quoting = Quoting::default();
     let is_angle = |&octet: &u8| quoting.is_outside(octet) && octet == b'<';
     piece.iter().position(is_angle)
@@ -99,7 +99,7 @@ pub(crate) fn write(value: &[u8], writer: &mut FieldWriter) {
 }
 
 /// The text up to the next separator, the separator, and the rest.
-fn split_piece(value: &[u8]) -> (&[u8], &[u8], &[u8]) {
+pub(crate) fn split_piece(value: &[u8]) -> (&[u8], &[u8], &[u8]) {
     let mut quoting = Quoting::default();
     let mut brackets = Brackets::default();
     let is_separator = |&octet: &u8| {

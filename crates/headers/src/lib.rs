@@ -4,7 +4,8 @@
 //! [`HeaderScan`] finds the fields of a message while it passes, and [`HeaderEditor`] changes
 //! them. [`Fields`] splits a header that is in memory. [`addresses()`] and [`mailboxes`] read the
 //! addresses of a field, and [`date()`] writes a date. For people, [`decoded()`] decodes a field,
-//! and [`PlainText`] the text of a message.
+//! and [`PlainText`] the text of a message. For IMAP, [`mime`] finds the parts of a message and
+//! searches its text.
 //!
 //! [`Surrogate`] is a filter over the pieces of a message, which may be split anywhere. It follows
 //! RFC 6858: non-ASCII addresses become invalid ones whose name shows the original, a Subject
@@ -17,7 +18,7 @@
 //! client, so **the same message must give the same octets forever**. A change here needs a new
 //! variant beside the existing ones, see [`Names`]; `tests/golden.rs` fails if that was forgotten.
 //!
-//! Not in this crate, on purpose: more than one field in memory while mail passes; the decision
+//! Not in this crate, on purpose: a whole header in memory while mail passes; the decision
 //! which messages need a surrogate, which is up to `service`; I/O, clocks, stores, protocols.
 //!
 //! Read first: [`Surrogate`], then `field.rs`.
@@ -45,6 +46,7 @@ mod field;
 mod fields;
 mod filter;
 mod marks;
+pub mod mime;
 mod parameters;
 mod plain_text;
 mod scan;
