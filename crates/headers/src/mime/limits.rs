@@ -7,7 +7,7 @@ pub(super) const MAX_DEPTH: usize = 99;
 
 /// Maximum number of parts in a structure, including the message itself: each takes up to 1 KiB,
 /// besides its fields.
-pub(super) const MAX_PARTS: usize = 2000;
+pub(super) const MAX_PARTS: usize = 1000;
 
 /// Maximum number of bytes of one field that are in memory. This is enough for 2,000 addresses.
 pub(super) const MAX_FIELD_SIZE: usize = 64 * 1024;
@@ -32,4 +32,4 @@ pub(super) const MAX_ENVELOPES_SIZE: usize = 512 * 1024;
 
 /// Maximum memory for the `Content-` fields of all parts, in bytes: enough for [`MAX_PARTS`]
 /// attachments with their names.
-pub(super) const MAX_PART_FIELDS_SIZE: usize = 768 * 1024;
+pub(super) const MAX_PART_FIELDS_SIZE: usize = 512 * 1024;

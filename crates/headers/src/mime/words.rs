@@ -1,4 +1,4 @@
-//! Unfolds the value of a field, and splits it into words and comments (RFC 5322 3.2).
+//! Unfolds a field, and splits it into words and comments (RFC 5322 3.2.2, RFC 5322 3.2.4).
 
 use super::limits::MAX_FIELD_SIZE;
 

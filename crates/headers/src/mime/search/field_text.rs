@@ -20,13 +20,8 @@ pub(super) fn write_value(field: FieldPiece<'_>, window: &mut Window) {
     window.end_text();
 }
 
-/// Writes the addresses of From, To, Cc or Bcc as `name <local@domain>`, however they are written.
-/// The keys of SEARCH with these names refer to the envelope (RFC 3501 6.4.4).
+/// Writes the addresses of a field as `name <local@domain>`, however they are written.
 pub(super) fn write_addresses(field: FieldPiece<'_>, window: &mut Window) {
-    if !matches!(field.name, b"from" | b"to" | b"cc" | b"bcc") {
-        return;
-    }
-
     let mut list = Vec::new();
     let mut separator: &[u8] = b"";
     for entry in address_list::entries(&unfolded(whole_characters(field))) {

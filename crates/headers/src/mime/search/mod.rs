@@ -21,6 +21,10 @@ use super::walker::{Position, Visitor, Walker};
 /// Bytes of a body that are decoded at once: this bounds the memory if pieces are large.
 const MAX_STEP_SIZE: usize = 16 * 1024;
 
+/// Maximum number of bytes of address fields that are also searched in the form of the envelope:
+/// parsing them is slow, and no envelope holds more.
+const MAX_PARSED_ADDRESSES_SIZE: usize = 256 * 1024;
+
 /// Searches one message for several terms at once, piece by piece.
 ///
 /// ```
@@ -57,6 +61,7 @@ impl TextSearch {
                 sent: None,
             },
             has_date: false,
+            addresses_size: 0,
             is_in_top_header: true,
             body: None,
             header_window: Window::default(),
@@ -95,6 +100,8 @@ struct Searcher {
     terms: SearchTerms,
     findings: SearchFindings,
     has_date: bool,
+    /// Bytes of the address fields that have been searched.
+    addresses_size: usize,
     is_in_top_header: bool,
     /// The decoder of the current body; None if that is not searched.
     body: Option<BodyText>,
@@ -130,12 +137,20 @@ impl Searcher {
 
         let needles = self.terms.in_field(field.name);
         let found = &mut self.findings.found;
-        if needles.iter().any(|needle| needle.is_missing(found)) {
-            let mut window = Window::default();
-            field_text::write_value(field, &mut window);
-            field_text::write_addresses(field, &mut window);
-            window.search(needles, found);
+        if !needles.iter().any(|needle| needle.is_missing(found)) {
+            return;
         }
+
+        let mut window = Window::default();
+        field_text::write_value(field, &mut window);
+
+        // The search keys with these names refer to the envelope (RFC 3501 6.4.4).
+        let has_addresses = matches!(field.name, b"from" | b"to" | b"cc" | b"bcc");
+        if has_addresses && self.addresses_size < MAX_PARSED_ADDRESSES_SIZE {
+            self.addresses_size = self.addresses_size.saturating_add(field.value.len());
+            field_text::write_addresses(field, &mut window);
+        }
+        window.search(needles, found);
     }
 }
 
