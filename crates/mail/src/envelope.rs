@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::{Address, FolderKey, RemoteDelivery, Uidl, UnixTime};
+use crate::{Address, Attributes, FolderKey, RemoteDelivery, Uidl, UnixTime};
 
 /// The address for reports about a message (RFC 5321 4.1.1.2); null for reports themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -33,6 +33,9 @@ pub struct Owner {
     pub recipient: Option<Address>,
     /// The unique ID from another server, if the message was imported.
     pub uidl: Option<Uidl>,
+    /// The flags and the date with which the folder gets the message. A store that serves no IMAP
+    /// drops them.
+    pub attributes: Attributes,
 }
 
 /// A message to commit: these mail folders will own it, and these servers will get it.

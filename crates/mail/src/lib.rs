@@ -20,12 +20,15 @@
 )]
 
 mod address;
+mod attributes;
 mod base32;
 mod clock;
 mod deliver_by;
 mod domain;
 mod entry;
 mod envelope;
+mod flags;
+mod folder_view;
 mod hex;
 mod id;
 mod lru;
@@ -41,15 +44,19 @@ mod secret;
 mod sender_options;
 mod time;
 mod tlsa;
+mod uid;
 mod uidl;
 mod xtext;
 
 pub use address::{Address, AddressError, LocalPart};
+pub use attributes::{Attributes, InternalDate};
 pub use clock::{Clock, ManualClock, Sleep};
 pub use deliver_by::{DeliverBy, LateMail};
 pub use domain::{Domain, DomainError};
 pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_line};
 pub use envelope::{Delivery, Owner, ReversePath};
+pub use flags::{FlagChange, FlagError, Flags, MAX_KEYWORD_LENGTH, MAX_KEYWORDS, SystemFlag};
+pub use folder_view::{FolderMessage, FolderView};
 pub use hex::hex;
 pub use id::{AccountId, FolderKey, IdMinter, MessageId, MessageIdError, NodeId};
 pub use lru::LruMap;
@@ -70,5 +77,6 @@ pub use sender_options::{
 };
 pub use time::{Moment, UnixTime};
 pub use tlsa::{TlsaMatching, TlsaRecord, TlsaSelector, TlsaUsage};
+pub use uid::{Uid, UidValidity};
 pub use uidl::{Uidl, UidlError};
 pub use xtext::from_xtext;

@@ -10,7 +10,7 @@ use cassmail_store::directory::{
 use cassmail_store::{Accounts, NewAccount, NewAlias, StoreFuture, StoreResult};
 
 use crate::index::{RowKey, Space};
-use crate::rows::{account_key, address_key, address_of, address_prefix, usage_key};
+use crate::rows::{account_key, address_key, address_of, address_prefix, uid_next_key, usage_key};
 use crate::shared::{Verb, damaged_row, unreadable};
 use crate::writer::{Group, StepError};
 use crate::{Embedded, target_index};
@@ -329,6 +329,7 @@ fn remove_account(group: &mut Group<'_>, address: &Address) -> Result<(), StepEr
         group.batch.remove(account_key(space, id));
     }
     group.batch.remove(usage_key(id));
+    group.batch.remove(uid_next_key(id.inbox()));
     group.note_removal_of_all(id.inbox());
     let leaving = account_key(Space::Leaving, id);
     group.batch.put(leaving, Vec::new());

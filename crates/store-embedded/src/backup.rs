@@ -5,7 +5,8 @@
 //! safe part is copied. The file that makes the folder a store is written last, so an interrupted
 //! copy is not a store.
 //!
-//! Queue entries are held in the copy, since they may have been sent when it is restored.
+//! Queue entries are held in the copy, since they may have been sent when it is restored. Its
+//! epoch of UIDs has ended, since the store goes on to give UIDs that the copy does not know.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use crate::background::in_background;
 use crate::decode::octets;
 use crate::disk::{Disk, FolderDisk, SegmentNumber};
 use crate::folder::Folder;
+use crate::folders::with_ended_epoch;
 use crate::index::{FjallIndex, Index as _, IndexRow, RowIterator, Space};
 use crate::queue::as_in_a_backup;
 use crate::rows::{meta, meta_key};
@@ -147,7 +149,7 @@ fn copy_index(
         shared.ensure_not_stopping()?;
         let row = row.map_err(failed)?;
         messages += u64::from(row.0.0 == Space::Message);
-        Ok(as_in_a_backup(row))
+        Ok(with_ended_epoch(as_in_a_backup(row)))
     });
     // Everything in the copy is proven, since it is synced.
     let is_copied = |((space, _), _): &IndexRow| *space != Space::Unproven;

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, MessageId, Stored};
+use cassmail_mail::{Attributes, Delivery, MessageId, Owner, Stored};
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
@@ -19,8 +19,9 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 use crate::decode::octets;
 use crate::format::Format;
 use crate::index::Space;
+use crate::maildrop_row::MaildropRow;
 use crate::queue::enqueue;
-use crate::rows::{MaildropRow, MessageOwner, MessageRow, account_key};
+use crate::rows::{MessageOwner, MessageRow, account_key};
 use crate::segment::{Chunk, Head, Kind, Record, compress_piece, encode_piece};
 use crate::shared::{Shared, engine};
 use crate::write_queue::Urgency;
@@ -155,6 +156,10 @@ impl IncomingMessage {
         if head.delivery.remote.is_some() {
             shared.raise_format(COMMIT, Format::Queue).await?;
         }
+        let has_attributes = |owner: &Owner| owner.attributes != Attributes::of_new_mail();
+        if head.delivery.owners.iter().any(has_attributes) {
+            shared.raise_format(COMMIT, Format::IMAP).await?;
+        }
         let keyring = shared.keyring.clone();
         let step = move |group: &mut Group<'_>| match group.message(id)? {
             None => list(group, &record, head, &placed),
@@ -219,6 +224,8 @@ fn list(
             ),
             recipient: owner.recipient,
             imported_uidl: owner.uidl,
+            uid: None,
+            attributes: owner.attributes,
         };
         group.add_listed(folder, id, &row);
         owners.push(MessageOwner::Folder(folder));

@@ -9,6 +9,7 @@ use std::thread::{self, JoinHandle};
 
 use cassmail_mail::{MessageId, UnixTime};
 use cassmail_store::encryption::MailEncryption;
+use cassmail_store::folders::MailFolders;
 use cassmail_store::queue::Queue;
 use cassmail_store::{Health, Store, StoreError, StoreFuture};
 use parking_lot::Mutex;
@@ -317,6 +318,10 @@ impl Store for Embedded {
     }
 
     fn queue(&self) -> Option<&dyn Queue> {
+        Some(self)
+    }
+
+    fn folders(&self) -> Option<&dyn MailFolders> {
         Some(self)
     }
 

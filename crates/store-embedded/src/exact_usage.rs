@@ -102,6 +102,7 @@ impl TableState {
         let (added, removed) = match change {
             ListingChange::Added(entry) => (Usage::of_one(entry.size), nothing),
             ListingChange::Removed(_, removed) => (nothing, *removed),
+            ListingChange::Updated(_) => return,
             ListingChange::Unknown => return self.forget(folder),
         };
         if let Some(usage) = self.known.get_mut(&folder) {

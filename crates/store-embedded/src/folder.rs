@@ -26,6 +26,9 @@ use crate::segment::StoreId;
 
 const TITLE: &str = "cassmail store";
 
+/// The line of the file `FORMAT` that says, from format 6 on, that encryption was turned on.
+const KEYS_LINE: &str = "encryption used";
+
 /// A folder that is a store or will become one.
 #[derive(Debug, Clone)]
 pub(crate) struct Folder(PathBuf);
@@ -174,7 +177,8 @@ impl Folder {
         let Some(number) = number else {
             return Err(OpenError::BadFormat(path));
         };
-        let format = Format::numbered(number).ok_or_else(|| OpenError::NewerFormat {
+        let has_keys = text.lines().any(|line| line.trim() == KEYS_LINE);
+        let format = Format::numbered(number, has_keys).ok_or_else(|| OpenError::NewerFormat {
             folder: self.0.clone(),
             found: number,
         })?;
@@ -185,8 +189,8 @@ impl Folder {
     /// Makes the folder a store: the last step of creating one, durable when it returns.
     pub(crate) fn write_format(&self, store: StoreId, format: Format) -> Result<(), OpenError> {
         self.replace_format(&format!(
-            "{TITLE}\nformat {}\nid {store}\ncreated-with {}\n",
-            format.number(),
+            "{TITLE}\n{}id {store}\ncreated-with {}\n",
+            format_lines(format),
             env!("CARGO_PKG_VERSION")
         ))
     }
@@ -196,7 +200,7 @@ impl Folder {
         let path = self.format();
         let text = fs::read_to_string(&path).map_err(OpenError::file("read", &path))?;
         let lines = text.lines().map(|line| match line.split_once(' ') {
-            Some(("format", _)) => format!("format {}\n", to.number()),
+            Some(("format", _)) => format_lines(to),
             _ => format!("{line}\n"),
         });
         self.replace_format(&lines.collect::<String>())
@@ -219,6 +223,15 @@ impl Folder {
             .and_then(|()| fs::rename(&new, &path))
             .and_then(|()| sync_folder(&self.0))
             .map_err(OpenError::file("write", &path))
+    }
+}
+
+/// The lines of the file `FORMAT` that name a format.
+fn format_lines(format: Format) -> String {
+    let number = format.number();
+    match format {
+        Format::Imap { has_keys: true } => format!("format {number}\n{KEYS_LINE}\n"),
+        _ => format!("format {number}\n"),
     }
 }
 
@@ -258,8 +271,8 @@ mod tests {
         assert_eq!(after, before.replace("format 1", "format 2"));
         for (text, expected) in [
             (
-                "cassmail store\nformat 6\nid 07\n",
-                "has format 6, this version supports formats up to 5",
+                "cassmail store\nformat 7\nid 07\n",
+                "has format 7, this version supports formats up to 6",
             ),
             ("cassmail store\nid 07\n", "is damaged"),
             ("cassmail store\nformat 1\nid x\n", "is damaged"),
@@ -268,6 +281,23 @@ mod tests {
             fs::write(&path, text).unwrap();
             let error = folder.read_format().unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn format_6_remembers_encryption_whichever_came_first() {
+        for steps in [
+            [Format::Encryption, Format::IMAP],
+            [Format::IMAP, Format::Encryption],
+        ] {
+            let (_there, folder) = folder();
+            let id = StoreId([7; 16]);
+            folder.write_format(id, steps[0]).unwrap();
+            assert_eq!(folder.read_format().unwrap(), Some((id, steps[0])));
+
+            folder.raise_format(steps[0].with(steps[1])).unwrap();
+            let both = Format::Imap { has_keys: true };
+            assert_eq!(folder.read_format().unwrap(), Some((id, both)));
         }
     }
 

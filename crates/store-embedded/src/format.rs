@@ -7,6 +7,7 @@
 //! | 3 | the first message was compressed with zstd |
 //! | 4 | the trash was turned on |
 //! | 5 | encryption was turned on |
+//! | 6 | the first IMAP login |
 //!
 //! A program opens all formats up to its own. The number rises late, just before the first row that
 //! an older program would misread: until then, an older program can be installed again.
@@ -33,11 +34,19 @@ pub(crate) enum Format {
     Trash,
     /// There may be encrypted bodies. An older program would take them for damaged.
     Encryption,
+    /// Rows may have UIDs and flags. An older program would misread them.
+    Imap {
+        /// Whether encryption was turned on, too: a salvage has to know that.
+        has_keys: bool,
+    },
 }
 
 impl Format {
     /// The last one that this version supports.
-    pub(crate) const NEWEST: Self = Self::Encryption;
+    pub(crate) const NEWEST: Self = Self::Imap { has_keys: true };
+
+    /// The least that IMAP needs.
+    pub(crate) const IMAP: Self = Self::Imap { has_keys: false };
 
     /// The format's number in the file `FORMAT`.
     pub(crate) fn number(self) -> u32 {
@@ -47,6 +56,7 @@ impl Format {
             Self::Zstd => 3,
             Self::Trash => 4,
             Self::Encryption => 5,
+            Self::Imap { .. } => 6,
         }
     }
 
@@ -57,6 +67,7 @@ impl Format {
             Self::Queue => "versions from 0.2.0 on",
             Self::Zstd | Self::Trash => "versions from 0.4.0 on",
             Self::Encryption => "versions from 0.5.0 on",
+            Self::Imap { .. } => "versions from 0.6.0 on",
         }
     }
 
@@ -65,17 +76,30 @@ impl Format {
         match self {
             Self::Mailboxes | Self::Queue | Self::Zstd | Self::Trash => false,
             Self::Encryption => true,
+            Self::Imap { has_keys } => has_keys,
         }
     }
 
-    /// The format with this number; none if only a later version knows it.
-    pub(crate) fn numbered(number: u32) -> Option<Self> {
+    /// The lowest format that allows all that this one and `other` allow.
+    pub(crate) fn with(self, other: Self) -> Self {
+        match self.max(other) {
+            Self::Imap { .. } => Self::Imap {
+                has_keys: self.may_have_keys() || other.may_have_keys(),
+            },
+            higher => higher,
+        }
+    }
+
+    /// The format with this number; none if only a later version knows it. `has_keys` counts only
+    /// where the number does not tell.
+    pub(crate) fn numbered(number: u32, has_keys: bool) -> Option<Self> {
         let all = [
             Self::Mailboxes,
             Self::Queue,
             Self::Zstd,
             Self::Trash,
             Self::Encryption,
+            Self::Imap { has_keys },
         ];
         all.into_iter().find(|format| format.number() == number)
     }
@@ -103,6 +127,12 @@ impl FormatFile {
         *self.format.lock()
     }
 
+    /// Whether the store has to be raised before it can have what the format `needed` allows.
+    pub(crate) fn lacks(&self, needed: Format) -> bool {
+        let format = self.format();
+        format.with(needed) != format
+    }
+
     /// The folder for backups that are made before a new format.
     pub(crate) fn backups(&self) -> Option<PathBuf> {
         self.folder.as_ref().map(Folder::backups)
@@ -114,9 +144,10 @@ impl FormatFile {
     }
 
     /// Raises the number if it is lower. Durable when it returns. Blocks for the disk.
-    pub(crate) fn raise(&self, to: Format) -> Result<(), OpenError> {
+    pub(crate) fn raise(&self, needed: Format) -> Result<(), OpenError> {
         let mut format = self.format.lock();
-        if *format < to {
+        let to = format.with(needed);
+        if *format != to {
             if let Some(folder) = &self.folder {
                 folder.raise_format(to)?;
             }

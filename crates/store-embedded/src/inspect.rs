@@ -7,8 +7,9 @@ use bytes::Bytes;
 use cassmail_mail::{EntryId, MessageId};
 
 use crate::Codec;
+use crate::maildrop_row::MaildropRow;
 use crate::queue::{QueuedMessage, decode_entry, encode_entry};
-use crate::rows::{AddedMessage, MaildropRow, MessageRow, decode_added, encode_added};
+use crate::rows::{AddedMessage, MessageRow, decode_added, encode_added};
 use crate::segment::{
     Chunk, Head, Position, compress_piece, decompress_piece, encode_piece, parse_piece,
 };

@@ -14,6 +14,7 @@
 //! | how does an older version get its store back? | `format_backup.rs` |
 //! | where is the message trace? | `traces/`, in files of its own |
 //! | what implements the promises? | `accounts.rs`, `maildrops.rs`, `delivery.rs`, `reading.rs` |
+//! | where are UIDs and flags? | `folders/` |
 //! | where is mail for other servers? | `queue/` |
 //!
 //! Files and index are reached through two small traits ([`disk`], [`index`]), so that the tests in
@@ -38,6 +39,7 @@ mod erasure;
 mod error;
 mod exact_usage;
 mod folder;
+mod folders;
 mod format;
 mod format_backup;
 #[cfg(test)]
@@ -47,6 +49,7 @@ pub mod inspect;
 mod item_sets;
 mod known_backups;
 mod listing_cache;
+mod maildrop_row;
 mod maildrops;
 mod options;
 mod queue;

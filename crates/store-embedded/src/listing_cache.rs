@@ -118,6 +118,7 @@ impl CacheState {
         match change {
             ListingChange::Added(entry) => listing.insert(entry.clone()),
             ListingChange::Removed(ids, _) => listing.remove(ids),
+            ListingChange::Updated(_) => {}
             ListingChange::Unknown => return None,
         }
         Some(listing.size())

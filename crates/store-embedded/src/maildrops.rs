@@ -13,8 +13,9 @@ use crate::Embedded;
 use crate::delivery::IncomingMessage;
 use crate::index::{Snapshot, Space, go_on_while};
 use crate::listing_cache::Lookup;
+use crate::maildrop_row::MaildropRow;
 use crate::reading;
-use crate::rows::{MaildropRow, account_key, listed_id};
+use crate::rows::{account_key, listed_id};
 use crate::shared::{Verb, damaged_row, engine, unreadable};
 use crate::writer::Group;
 

@@ -11,7 +11,8 @@ use cassmail_mail::{FolderKey, MessageId};
 use parking_lot::Mutex;
 
 use crate::index::{Snapshot, Space, go_on_while};
-use crate::rows::{MaildropRow, account_key, listed_id, maildrop_key};
+use crate::maildrop_row::MaildropRow;
+use crate::rows::{account_key, listed_id, maildrop_key};
 use crate::writer::ListingChange;
 
 /// Maximum number of mailboxes with rows in memory: each opening of a message searches them.
@@ -69,7 +70,7 @@ impl ReadAhead {
     /// Drops the rows of mailboxes from which these published changes removed messages.
     pub(crate) fn forget_removed(&self, changes: &[(FolderKey, ListingChange)]) {
         for (folder, change) in changes {
-            if !matches!(change, ListingChange::Added(..)) {
+            if !matches!(change, ListingChange::Added(_) | ListingChange::Updated(_)) {
                 let mut state = self.state.lock();
                 state.removals = state.removals.wrapping_add(1);
                 state.windows.retain(|window| window.folder != *folder);

@@ -12,10 +12,9 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::SegmentFile;
 use crate::index::{RowKey, Snapshot, Space};
+use crate::maildrop_row::MaildropRow;
 use crate::queue::{QueuedMessage, queued_key};
-use crate::rows::{
-    MaildropRow, MessageRow, account_key, decode_trashed, maildrop_key, message_key, trash_key,
-};
+use crate::rows::{MessageRow, account_key, decode_trashed, maildrop_key, message_key, trash_key};
 use crate::segment::{
     Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece, read_cached_record,
     read_record,

@@ -3,9 +3,11 @@
 //! | space | key | value |
 //! |---|---|---|
 //! | meta | a name of [`meta`] | a position, an id, a number; behind `note.`: a small record; |
-//! |      |                    | behind `used.` and an account: how full its maildrop is |
+//! |      |                    | behind `used.` and an account: how full its maildrop is; |
+//! |      |                    | behind `uid-next.` and a folder: its next UID |
 //! | maildrop | folder, message  | size as given out, imported UIDL, recipient as named; then, if |
-//! |          |                  | there is one, the size of the surrogate |
+//! |          |                  | there is one, the size of the surrogate; see [`MaildropRow`] for |
+//! |          |                  | UID, flags and date |
 //! | message | message | how many owners are left, size, hash, where it is |
 //! | unproven | where the bodies of a group end | the messages that it added, and whose they are |
 //! | segment | number | how many octets of it are alive |
@@ -20,16 +22,15 @@
 //!
 //! The keys of all other spaces sort by their meaning: ids by their time, numbers by their value.
 
-use cassmail_mail::{
-    AccountId, Address, Domain, FolderKey, LocalPart, MaildropEntry, MessageId, SurrogateSize, Uidl,
-};
+use cassmail_mail::{AccountId, Address, Domain, FolderKey, LocalPart, MessageId};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{ListedKind, RecordKind};
 
-use crate::decode::{Decoder, octets, put_text, put_varint};
+use crate::decode::{Decoder, octets, put_varint};
 use crate::disk::SegmentNumber;
 use crate::index::{RowKey, Space};
-use crate::segment::{Extent, Position, optional, parse_optional};
+use crate::maildrop_row::MaildropRow;
+use crate::segment::{Extent, Position};
 
 /// The names in the space of single values.
 pub(crate) mod meta {
@@ -45,6 +46,10 @@ pub(crate) mod meta {
     pub(crate) const BACKUP_PLACES: &[u8] = b"backup-places";
     /// The prefix of the usage records of maildrops, followed by the account.
     pub(crate) const USED: &[u8] = b"used.";
+    /// Since when the UIDs are valid; see `folders/epoch.rs`.
+    pub(crate) const UID_EPOCH: &[u8] = b"uid-epoch";
+    /// The prefix of the next UIDs of mail folders, followed by the folder.
+    pub(crate) const UID_NEXT: &[u8] = b"uid-next.";
 }
 
 pub(crate) fn meta_key(name: &[u8]) -> RowKey {
@@ -53,6 +58,10 @@ pub(crate) fn meta_key(name: &[u8]) -> RowKey {
 
 pub(crate) fn usage_key(account: AccountId) -> RowKey {
     meta_key(&[meta::USED, &account.to_key()].concat())
+}
+
+pub(crate) fn uid_next_key(folder: FolderKey) -> RowKey {
+    meta_key(&[meta::UID_NEXT, &folder.to_key()].concat())
 }
 
 /// The key of a small record.
@@ -286,79 +295,6 @@ impl MessageRow {
     }
 }
 
-/// A message, as one owner lists it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct MaildropRow {
-    /// The size as the session sends it: with the line that names the recipient.
-    pub(crate) size: u64,
-    /// The size of the surrogate as the session sends it. Rows from before there were surrogates
-    /// end before this field.
-    pub(crate) surrogate_size: Option<SurrogateSize>,
-    pub(crate) recipient: Option<Address>,
-    pub(crate) imported_uidl: Option<Uidl>,
-}
-
-impl MaildropRow {
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut value = Vec::with_capacity(40);
-        put_varint(&mut value, self.size);
-        put_text(&mut value, &optional(self.imported_uidl.as_ref()));
-        put_text(&mut value, &optional(self.recipient.as_ref()));
-        if let Some(size) = self.surrogate_size {
-            put_varint(&mut value, size.octets());
-        }
-        value
-    }
-
-    pub(crate) fn decode(value: &[u8]) -> Option<Self> {
-        let mut decoder = Decoder(value);
-        Some(Self {
-            size: decoder.varint()?,
-            imported_uidl: parse_optional(decoder.text()?)?,
-            recipient: parse_optional(decoder.text()?)?,
-            surrogate_size: take_surrogate_size(&mut decoder)?,
-        })
-    }
-
-    /// The message as a listing shows it.
-    pub(crate) fn entry(&self, id: MessageId) -> MaildropEntry {
-        MaildropEntry {
-            id,
-            size: self.size,
-            surrogate_size: self.surrogate_size,
-            imported_uidl: self.imported_uidl.clone().map(Box::new),
-        }
-    }
-
-    /// Reads only the size.
-    pub(crate) fn decode_size(value: &[u8]) -> Option<u64> {
-        Decoder(value).varint()
-    }
-
-    /// Reads only what a listing needs.
-    pub(crate) fn decode_entry(id: MessageId, value: &[u8]) -> Option<MaildropEntry> {
-        let mut decoder = Decoder(value);
-        let size = decoder.varint()?;
-        let imported_uidl: Option<Uidl> = parse_optional(decoder.text()?)?;
-        let _recipient = decoder.text()?;
-        Some(MaildropEntry {
-            id,
-            size,
-            surrogate_size: take_surrogate_size(&mut decoder)?,
-            imported_uidl: imported_uidl.map(Box::new),
-        })
-    }
-}
-
-/// `Some(None)` if the row ends here, `None` if the value is invalid.
-#[expect(clippy::option_option, reason = "absent and wrong are not the same")]
-fn take_surrogate_size(decoder: &mut Decoder<'_>) -> Option<Option<SurrogateSize>> {
-    if decoder.is_empty() {
-        return Some(None);
-    }
-    decoder.varint().map(SurrogateSize::new).map(Some)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -372,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_decoded_as_they_were_encoded() {
+    fn messages_are_decoded_as_they_were_encoded() {
         let message = MessageRow {
             owners: 3,
             size: 10_000,
@@ -380,35 +316,6 @@ mod tests {
             extents: vec![extent(1, 64), extent(2, 1 << 40)],
         };
         assert_eq!(MessageRow::decode(&message.encode()), Some(message));
-        let listed = MaildropRow {
-            size: 10_040,
-            surrogate_size: Some(SurrogateSize::new(9_000)),
-            recipient: "\"a b\"@x.example".parse().ok(),
-            imported_uidl: "old".parse().ok(),
-        };
-        assert_eq!(MaildropRow::decode(&listed.encode()), Some(listed));
-        let plain = MaildropRow {
-            size: 1,
-            surrogate_size: None,
-            recipient: None,
-            imported_uidl: None,
-        };
-        assert_eq!(MaildropRow::decode(&plain.encode()), Some(plain));
-    }
-
-    /// The format that rows had before there were surrogates.
-    #[test]
-    fn a_row_without_a_surrogate_keeps_the_old_format() {
-        let mut value = Vec::new();
-        put_varint(&mut value, 300);
-        put_text(&mut value, "old");
-        put_text(&mut value, "b@x.example");
-        let row = MaildropRow::decode(&value).unwrap();
-        assert_eq!((row.size, row.surrogate_size), (300, None));
-        assert_eq!(row.encode(), value);
-        let id = MessageId::from_key([1; 16]);
-        let entry = MaildropRow::decode_entry(id, &value).unwrap();
-        assert_eq!((entry.size, entry.surrogate_size), (300, None));
     }
 
     #[test]

@@ -5,6 +5,8 @@
 //! that they keep their mail; an account is recognized if one of its messages names its address as
 //! the recipient. Mail of other accounts is kept until an account with the same address is created.
 //!
+//! Flags, UIDs and the dates of uploads are lost, so all folders get a new UIDVALIDITY.
+//!
 //! An account that was renamed is recognized by its first address, and gets that again. If a later
 //! account has it, the account gets the address that its newest message names.
 //!
@@ -34,11 +36,12 @@ use crate::folder::Folder;
 use crate::format::Format;
 use crate::index::{FjallIndex, Index, RowChange, Space};
 use crate::item_sets::item_key;
+use crate::maildrop_row::MaildropRow;
 use crate::queue::{hold, queue_rows};
 use crate::recovery;
 use crate::rows::{
-    MaildropRow, MessageRow, account_key, address_key, maildrop_key, message_key, meta, meta_key,
-    record_key, segment_key,
+    MessageRow, account_key, address_key, maildrop_key, message_key, meta, meta_key, record_key,
+    segment_key,
 };
 use crate::segment::{
     Chunk, Damage, Extent, Head, Kind, PREAMBLE_SIZE, Position, ReadError, StoreId, next_header,
@@ -96,7 +99,8 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         Ok(None) | Err(OpenError::BadFormat(_)) => {
             let store = store_of_segments(&disk, &segments);
             let none = || OpenError::other("salvage the store")("no message files found");
-            (store.ok_or_else(none)?, Format::NEWEST)
+            // The segments may have any format, but the new index has no UIDs or flags.
+            (store.ok_or_else(none)?, Format::Encryption)
         }
         Err(error) => return Err(error),
     };
@@ -365,6 +369,8 @@ impl<'a> Salvage<'a> {
                 ),
                 recipient: owner.recipient,
                 imported_uidl: owner.uidl,
+                uid: None,
+                attributes: owner.attributes,
             };
             self.put(maildrop_key(owner.folder, id), listed.encode());
         }

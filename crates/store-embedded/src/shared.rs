@@ -13,6 +13,7 @@ use tokio::sync::{oneshot, watch};
 use crate::background::in_background;
 use crate::disk::Disk;
 use crate::exact_usage::UsageTable;
+use crate::folders::OpenFolders;
 use crate::format::{Format, FormatFile};
 use crate::index::{IndexError, Snapshot};
 use crate::listing_cache::ListingCache;
@@ -34,6 +35,7 @@ pub(crate) struct Shared {
     pub(crate) segment_cache: SegmentCache,
     pub(crate) listing_cache: ListingCache,
     pub(crate) usage_table: UsageTable,
+    pub(crate) open_folders: OpenFolders,
     pub(crate) target_index: TargetIndex,
     pub(crate) format_file: FormatFile,
     pub(crate) read_ahead: ReadAhead,
@@ -84,6 +86,7 @@ impl Shared {
             segment_cache,
             listing_cache: ListingCache::with_capacity(how.listing_cache),
             usage_table: UsageTable::with_capacity(USAGE_TABLE_CAPACITY),
+            open_folders: OpenFolders::default(),
             format_file,
             target_index: TargetIndex::default(),
             read_ahead: ReadAhead::default(),
@@ -252,18 +255,20 @@ impl Shared {
     /// Raises the format of the store, before the first row that needs it. Backs the store up
     /// before; this goes on if the future is dropped.
     pub(crate) async fn raise_format(self: &Arc<Self>, verb: Verb, to: Format) -> StoreResult<()> {
-        if self.format_file.format() >= to {
+        if !self.format_file.lacks(to) {
             return Ok(());
         }
         let guard = self.format_file.begin_raising().await;
-        if self.format_file.format() >= to {
+        if !self.format_file.lacks(to) {
             return Ok(());
         }
         let checkpoint = self.checkpoint(verb).await?;
         let shared = Arc::clone(self);
         let raising = move || {
             let _guard = guard;
-            format_backup::back_up(&shared, checkpoint)?;
+            if to.number() > shared.format_file.format().number() {
+                format_backup::back_up(&shared, checkpoint)?;
+            }
             shared.format_file.raise(to)
         };
         let raised = in_background("raise the format of the store", raising).await;

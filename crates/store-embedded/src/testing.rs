@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Delivery, IdMinter, MessageId, Needs, NodeId, Owner, QueueHint, QueuePart,
-    RemoteDelivery, ReversePath, SenderOptions, UnixTime,
+    AccountId, Attributes, Delivery, IdMinter, MessageId, Needs, NodeId, Owner, QueueHint,
+    QueuePart, RemoteDelivery, ReversePath, SenderOptions, UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::{Accounts as _, Maildrops as _, NewAccount, Timeout};
@@ -54,6 +54,7 @@ impl TestStore {
             folder: self.account.inbox(),
             recipient: None,
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         };
         self.commit(body, vec![owner], None).await
     }

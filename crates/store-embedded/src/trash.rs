@@ -41,6 +41,7 @@ impl Trash for Embedded {
                 Some(Some(TrashEntry {
                     key: TrashKey { bucket: id, id },
                     message: row.entry(id),
+                    attributes: row.attributes,
                     times,
                 }))
             };

@@ -2,7 +2,7 @@
 //!
 //! A back-end implements [`Accounts`], [`RecordRows`], [`ItemSets`], [`Maildrops`], [`Audit`],
 //! [`Seen`], [`traces::Traces`], [`trash::Trash`], [`Usages`], [`Store`] and, if it can,
-//! [`queue::Queue`]; the service uses it as `Arc<dyn Store>`.
+//! [`queue::Queue`] and [`folders::MailFolders`]; the service uses it as `Arc<dyn Store>`.
 //!
 //! Each operation's comment has five parts: *Promise*, *Retry* (what a second call with the same
 //! ids does), *Crash* (what may be found afterwards), *Errors* (beside `Unavailable` and `Corrupt`,
@@ -13,6 +13,7 @@
 //! |---|---|
 //! | what waits for other servers? | `queue/` |
 //! | what is kept of removed mail? | `trash.rs` |
+//! | where are UIDs and flags? | `folders/` |
 //! | how is stored mail encrypted? | `encryption/` |
 //! | how is a setting changed? | `directory/changes/` |
 //! | where is data that several nodes change? | `traits/item_sets.rs`, `sets/set_kinds.rs` |
@@ -38,6 +39,7 @@ pub mod directory;
 pub mod encoding;
 pub mod encryption;
 mod error;
+pub mod folders;
 mod memory;
 pub mod queue;
 mod sealing;

@@ -2,7 +2,7 @@
 //!
 //! No body is copied. The row of a message moves, and remains an owner of the body.
 
-use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed, UnixTime};
+use cassmail_mail::{Attributes, FolderKey, MaildropEntry, MessageId, Removed, UnixTime};
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 
 use crate::encoding::Decoder;
@@ -61,6 +61,8 @@ pub struct TrashEntry {
     pub key: TrashKey,
     /// The message as its mailbox listed it.
     pub message: MaildropEntry,
+    /// The flags and the date that the message had.
+    pub attributes: Attributes,
     /// When the message was removed, and how long it is kept.
     pub times: TrashTimes,
 }

@@ -5,7 +5,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, Delivery, MessageId, Owner, Random, ReversePath};
+use cassmail_mail::{
+    AccountId, Address, Attributes, Delivery, MessageId, Owner, Random, ReversePath,
+};
 use cassmail_store::Timeout;
 
 /// Longer than any operation takes in a test.
@@ -75,6 +77,7 @@ pub(crate) fn owner(account: AccountId) -> Owner {
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     }
 }
 

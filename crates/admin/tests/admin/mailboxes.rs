@@ -1,7 +1,9 @@
 //! `/v1/mailboxes`.
 
 use cassmail_faulty_store::{At, InjectedFault, Verb};
-use cassmail_mail::{Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{
+    Attributes, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+};
 use cassmail_store::{ErrorKind, Reason, Timeout};
 use serde_json::json;
 
@@ -30,6 +32,7 @@ pub(crate) async fn deliver_as(api: &TestApi, id: MessageId, at: UnixTime, body:
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: ReversePath::Null,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::Request;
-use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{Attributes, Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 use cassmail_store::directory::Credentials;
 use cassmail_store::{NewAccount, Timeout};
 use futures_util::FutureExt as _;
@@ -34,6 +34,7 @@ async fn with_many_accounts(api: TestApi) -> TestApi {
             folder: api.store.create_account(new).await.unwrap().inbox(),
             recipient: None,
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         });
     }
     let delivery = Delivery {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{Attributes, Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 use cassmail_store::directory::AddressEntry;
 use cassmail_store::{Accounts as _, Maildrops as _, Store as _, Timeout};
 use cassmail_store_embedded::{Embedded, Options};
@@ -60,6 +60,7 @@ async fn put(store: &Embedded, minter: &IdMinter, time: UnixTime) {
             folder: account.inbox(),
             recipient: None,
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         }],
     };
     let timeout = Timeout(Duration::from_mins(1));

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{Attributes, Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 use cassmail_store::directory::{Credentials, DomainEntry};
 use cassmail_store::{
     Accounts as _, ListedKind, Maildrops as _, NewAccount, RecordRows as _, Records as _,
@@ -162,6 +162,7 @@ async fn fill(server: &ServerFolder) {
                         folder: bob.inbox(),
                         recipient: None,
                         uidl: None,
+                        attributes: Attributes::of_new_mail(),
                     }],
                 };
                 let timeout = Timeout(Duration::from_mins(1));

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Address, Attributes, Delivery, IdMinter, MessageId, NodeId, Owner, Random,
+    ReversePath, UnixTime,
 };
 use cassmail_store::copy::{CopyError, CopyOptions, CopyReport, Progress, copy};
 use cassmail_store::directory::{
@@ -189,6 +190,7 @@ pub(crate) fn named(account: AccountId, recipient: &str) -> Owner {
         folder: account.inbox(),
         recipient: Some(address(recipient)),
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     }
 }
 
@@ -197,6 +199,7 @@ pub(crate) fn whole(account: AccountId, uidl: Option<&str>) -> Owner {
         folder: account.inbox(),
         recipient: None,
         uidl: uidl.map(|uidl| uidl.parse().expect("a unique id")),
+        attributes: Attributes::of_new_mail(),
     }
 }
 

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use cassmail_directory::{Destinations, Receiver, Resolution};
 use cassmail_headers::{HeaderEditor, SPAM_FLAG, SurrogateSizer, UNVERIFIED_TAG};
-use cassmail_mail::{Address, Delivery, MessageId, Owner, RemoteReply, ReversePath};
+use cassmail_mail::{Address, Attributes, Delivery, MessageId, Owner, RemoteReply, ReversePath};
 use cassmail_store::queue::{EntryState, QueueEntry};
 use cassmail_store::sets::MarkStyle;
 use cassmail_store::{ErrorKind, StoreResult, delivered_size};
@@ -104,6 +104,7 @@ impl Outbound {
             folder: receiver.account.inbox(),
             recipient: alias.clone(),
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         };
         let delivery = Delivery {
             reverse_path: entry.reverse_path.clone(),

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use cassmail_directory::{Resolution, is_local_user};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
-    AccountId, Address, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery, RemoteReply,
-    ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
+    AccountId, Address, Attributes, Delivery, Domain, MessageId, Needs, Owner, RemoteDelivery,
+    RemoteReply, ReturnedPart, ReversePath, SenderOptions, TlsNeed, UnixTime,
 };
 use cassmail_store::directory::AliasSenders;
 use cassmail_store::queue::{DueEntry, DuePosition, QueueEntry};
@@ -307,6 +307,7 @@ pub fn dsn_for_accounts(
         folder: account.inbox(),
         recipient: Some(dsn.sender.clone()),
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: ReversePath::Null,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Address, Delivery, FolderKey, Owner, ReversePath, Uidl, UnixTime};
+use cassmail_mail::{Address, Attributes, Delivery, FolderKey, Owner, ReversePath, Uidl, UnixTime};
 use cassmail_store::copy::return_path;
 use cassmail_store::{ErrorKind, MessageWriter, Timeout};
 
@@ -16,7 +16,7 @@ const COMMIT_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 pub struct ImportWriter {
     writer: Box<dyn MessageWriter>,
     address: Address,
-    owner: Owner,
+    pub(super) owner: Owner,
     received_at: UnixTime,
     /// From the first piece.
     reverse_path: Option<ReversePath>,
@@ -39,6 +39,7 @@ impl ImportWriter {
                 folder,
                 recipient: None,
                 uidl: Some(unique_id),
+                attributes: Attributes::of_new_mail(),
             },
             received_at,
             reverse_path: None,

@@ -6,7 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use cassmail_directory::{Destinations, Resolution};
 use cassmail_headers::SurrogateSizer;
-use cassmail_mail::{AccountId, Address, Delivery, Domain, MessageId, Owner, ReversePath, TlsNeed};
+use cassmail_mail::{
+    AccountId, Address, Attributes, Delivery, Domain, MessageId, Owner, ReversePath, TlsNeed,
+};
 use cassmail_outbound::mark_as_notice;
 use cassmail_store::directory::AliasSenders;
 use cassmail_store::{StoreResult, Timeout};
@@ -89,6 +91,7 @@ impl SmtpService {
             folder: receiver.account.inbox(),
             recipient: Some(message.to.clone()),
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         });
         let now = self.clock.wall();
         let delivery = Delivery {

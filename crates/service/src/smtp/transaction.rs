@@ -6,7 +6,7 @@ use std::time::Duration;
 use cassmail_directory::{Destinations, Directory};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
-    AccountId, Address, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery,
+    AccountId, Address, Attributes, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery,
     ReversePath, TlsNeed, Uidl, UnixTime,
 };
 use cassmail_outbound::HeaderCopy;
@@ -333,6 +333,7 @@ fn owners(round: &[RecipientCopy<'_>], id: MessageId) -> Vec<Owner> {
         folder: receiver.account.inbox(),
         recipient: named.cloned(),
         uidl: (number > 0).then(|| Uidl::of(id.separate_copy_id(receiver.account))),
+        attributes: Attributes::of_new_mail(),
     };
     round.iter().enumerate().map(owner).collect()
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
-use cassmail_mail::{Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+use cassmail_mail::{Attributes, Delivery, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 use cassmail_service::MaildropLock;
 use cassmail_store::ErrorKind::{Conflict, Corrupt, Indeterminate, Unavailable};
 use cassmail_store::{Health, MemoryStore, Reason, Timeout};
@@ -228,6 +228,7 @@ async fn fill(node: &TestNode, letters: &[String]) {
             folder: account.inbox(),
             recipient: None,
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         };
         let delivery = Delivery {
             reverse_path: ReversePath::Null,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Side, Verb};
-use cassmail_mail::{AccountId, Delivery, MaildropEntry, Owner, ReversePath, Uidl};
+use cassmail_mail::{AccountId, Attributes, Delivery, MaildropEntry, Owner, ReversePath, Uidl};
 use cassmail_service::{Importer, MaildropLock, RestoreOutcome, RestoreRequest};
 use cassmail_store::{ErrorKind, Maildrops as _, MemoryStore, Reason, Timeout};
 
@@ -106,6 +106,7 @@ async fn back_up(store: &MemoryStore, account: AccountId) -> TestNode {
                 folder: account.inbox(),
                 recipient: None,
                 uidl: None,
+                attributes: Attributes::of_new_mail(),
             }],
         };
         let commit = writer.commit(delivery, Timeout(Duration::from_secs(1)));

@@ -5,7 +5,7 @@
 
 use std::str::FromStr;
 
-use cassmail_mail::{MessageId, SurrogateSize};
+use cassmail_mail::{Attributes, MessageId, SurrogateSize};
 use cassmail_store::encoding::{Decoder, put_text, put_varint};
 use cassmail_store::trash::{TrashEntry, TrashKey, TrashTimes};
 
@@ -83,6 +83,7 @@ impl From<TrashRow> for TrashEntry {
         Self {
             key: TrashKey { bucket, id },
             message: listed.into(),
+            attributes: Attributes::of_new_mail(),
             times,
         }
     }

@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath, UnixTime,
+    AccountId, Attributes, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath,
+    UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::{Accounts, Maildrops, NewAccount, Timeout};
@@ -218,6 +219,7 @@ impl WriterNode {
                 folder: account.inbox(),
                 recipient: None,
                 uidl: None,
+                attributes: Attributes::of_new_mail(),
             }],
         };
         let stored = writer

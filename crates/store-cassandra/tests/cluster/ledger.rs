@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Delivery, MessageId, Owner, ReversePath};
+use cassmail_mail::{AccountId, Attributes, Delivery, MessageId, Owner, ReversePath};
 use cassmail_store::{ErrorKind, Maildrops, StoreResult, Timeout};
 
 use crate::disturbed::Side;
@@ -186,6 +186,7 @@ async fn deliver(
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: ReversePath::Null,

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Clock as _, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
-    UnixTime,
+    AccountId, Attributes, Clock as _, Delivery, IdMinter, MessageId, NodeId, Owner, Random,
+    ReversePath, UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::{Accounts, Maildrops, NewAccount, Timeout};
@@ -373,6 +373,7 @@ pub(crate) async fn deliver(
         folder: account.inbox(),
         recipient: Some("alice@example.org".parse().expect("an address")),
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: ReversePath::Null,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock as _, MessageId, Owner};
+use cassmail_mail::{AccountId, Attributes, Clock as _, MessageId, Owner};
 use cassmail_store::{Maildrops, Store};
 use cassmail_store_cassandra::Cassandra;
 
@@ -21,6 +21,7 @@ async fn spool(server: &TestServer, accounts: &[AccountId]) -> MessageId {
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let submitted = submit(
         &server.store,

@@ -8,7 +8,9 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath};
+use cassmail_mail::{
+    AccountId, Attributes, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, ReversePath,
+};
 use cassmail_store::{Accounts, ErrorKind, Maildrops, Reason, StoreResult, Timeout};
 use cassmail_store_cassandra::{Cassandra, Options};
 use futures_util::future::join_all;
@@ -182,6 +184,7 @@ async fn deliver(store: &Cassandra, id: MessageId, account: AccountId) -> StoreR
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: ReversePath::Null,

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, EntryId, IdMinter, MaildropEntry, MessageId, NodeId, Owner,
-    QueueHint, RecipientResult, RemoteReply, ReversePath, UnixTime,
+    AccountId, Address, Attributes, Delivery, EntryId, IdMinter, MaildropEntry, MessageId, NodeId,
+    Owner, QueueHint, RecipientResult, RemoteReply, ReversePath, UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::queue::{Attempt, Queue};
@@ -227,6 +227,7 @@ pub(super) fn delivery(id: MessageId, places: Vec<impl Into<Place>>) -> Delivery
                 folder: account.inbox(),
                 recipient: None,
                 uidl: None,
+                attributes: Attributes::of_new_mail(),
             }),
             Place::Queue(_) => parts += 1,
         }

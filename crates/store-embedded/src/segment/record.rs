@@ -16,7 +16,7 @@
 use std::fmt::{self, Write as _};
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, FolderKey, MessageId, Owner, UnixTime};
+use cassmail_mail::{Attributes, Delivery, FolderKey, MessageId, Owner, UnixTime};
 use cassmail_store::encoding::queue::{put_path, put_remote, take_path, take_remote};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
@@ -260,6 +260,7 @@ impl Head {
                 folder: FolderKey::from_key(decoder.array()?),
                 recipient: parse_optional(decoder.text()?)?,
                 uidl: parse_optional(decoder.text()?)?,
+                attributes: Attributes::of_new_mail(),
             });
         }
         // Most heads end here: the other fields are written only if they are needed.

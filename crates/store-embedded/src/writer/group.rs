@@ -13,9 +13,10 @@ use super::listing_changes::{ListingChange, ListingChanges};
 use super::write_batch::WriteBatch;
 use crate::disk::SegmentNumber;
 use crate::index::Snapshot;
+use crate::maildrop_row::MaildropRow;
 use crate::rows::{
-    AddedMessage, MaildropRow, MessageOwner, MessageRow, decode_number, maildrop_key, message_key,
-    segment_key, trash_key,
+    AddedMessage, MessageOwner, MessageRow, decode_number, maildrop_key, message_key, segment_key,
+    trash_key,
 };
 use crate::segment::{Extent, Position, Record};
 use crate::shared::Verb;
@@ -107,7 +108,39 @@ impl<'w> Group<'w> {
         Ok(())
     }
 
-    /// Reads the rows of messages that are about to be removed from a mailbox in one scan. If other
+    /// Lets `update` change the UID and the attributes in the rows of those messages that a
+    /// mailbox still lists.
+    pub(crate) fn update_listed(
+        &mut self,
+        folder: FolderKey,
+        ids: &[MessageId],
+        mut update: impl FnMut(&mut MaildropRow) -> Result<(), StepError>,
+    ) -> Result<(), StepError> {
+        self.prefetch_listed(folder, ids)?;
+
+        let mut updated = Vec::new();
+        for &id in ids {
+            let key = maildrop_key(folder, id);
+            let Some(before) = self.batch.get(&key)? else {
+                continue;
+            };
+            let mut row = MaildropRow::decode(&before).ok_or(StepError::CORRUPT)?;
+            update(&mut row)?;
+
+            let after = row.encode();
+            if after != before {
+                self.batch.put(key, after);
+                updated.push(id);
+            }
+        }
+
+        if !updated.is_empty() {
+            self.listings.push(folder, ListingChange::Updated(updated));
+        }
+        Ok(())
+    }
+
+    /// Reads the rows of messages that are about to be changed or removed in one scan. If other
     /// messages lie between them, the scan ends early, and the remaining rows are looked up.
     pub(crate) fn prefetch_listed(
         &mut self,

@@ -10,6 +10,8 @@ use cassmail_store::Usage;
 pub(crate) enum ListingChange {
     /// A new message.
     Added(MaildropEntry),
+    /// Messages have got UIDs or other flags.
+    Updated(Vec<MessageId>),
     /// Messages were removed, with the sum of their sizes.
     Removed(BTreeSet<MessageId>, Usage),
     /// Messages of unknown size were removed.

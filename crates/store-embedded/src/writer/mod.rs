@@ -304,6 +304,7 @@ impl Writer {
     fn publish(&self, changes: &[(FolderKey, ListingChange)]) {
         let snapshot = self.index.snapshot();
         let publish = || self.shared.publish(Some(snapshot));
+        let publish = || self.shared.open_folders.publish(changes, publish);
         let publish = || self.shared.usage_table.publish(changes, publish);
         self.shared.listing_cache.publish(changes, publish);
     }

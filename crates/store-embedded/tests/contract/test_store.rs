@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath, UnixTime,
+    AccountId, Address, Attributes, Delivery, IdMinter, MessageId, NodeId, Owner, Random,
+    ReversePath, UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::{
@@ -166,6 +167,7 @@ pub(crate) fn owner(account: AccountId) -> Owner {
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     }
 }
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, FolderKey, MessageId, Owner, ReversePath, SurrogateSize, Uidl};
+use cassmail_mail::{
+    Attributes, Delivery, FolderKey, MessageId, Owner, ReversePath, SurrogateSize, Uidl,
+};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::{CopyError, CopyOptions, MessageFault};
@@ -140,6 +142,7 @@ pub(super) async fn transfer(
         folder: what.folder,
         recipient: None,
         uidl: what.uidl,
+        attributes: Attributes::of_new_mail(),
     };
     let delivery = Delivery {
         reverse_path: written.reverse_path,

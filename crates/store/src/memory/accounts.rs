@@ -209,6 +209,7 @@ impl StoredData {
         self.listed.retain(|(folder, _), _| *folder != inbox);
         self.trash.retain(|(folder, _), _| *folder != inbox);
         self.drop_unowned_bodies();
+        self.announce_change(inbox);
         Ok(())
     }
 }

@@ -48,6 +48,7 @@ impl Maildrops for MemoryStore {
                 data.listed.remove(&(folder, *id));
             }
             data.drop_unowned_bodies();
+            data.announce_change(folder);
             Ok(Removed::asserted_removed(ids.len()))
         })
     }
@@ -121,8 +122,11 @@ impl StoredData {
             let listed = ListedMessage {
                 recipient: owner.recipient,
                 imported_uidl: owner.uidl,
+                uid: None,
+                attributes: owner.attributes,
             };
             self.listed.insert((owner.folder, id), listed);
+            self.announce_change(owner.folder);
         }
         self.bodies.insert(id, body.clone());
         let surrogate_size = delivery.surrogate_size.map(|size| (id, size));
@@ -212,7 +216,7 @@ impl BodyReader for MemoryReader {
 mod tests {
     use std::time::Duration;
 
-    use cassmail_mail::{AccountId, IdMinter, NodeId, Owner, ReversePath, UnixTime};
+    use cassmail_mail::{AccountId, Attributes, IdMinter, NodeId, Owner, ReversePath, UnixTime};
 
     use super::*;
     use crate::directory::Credentials;
@@ -260,6 +264,7 @@ mod tests {
             folder: account.inbox(),
             recipient: None,
             uidl: None,
+            attributes: Attributes::of_new_mail(),
         };
         let delivery = Delivery {
             reverse_path: ReversePath::Null,

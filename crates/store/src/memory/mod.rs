@@ -6,6 +6,7 @@
 
 mod accounts;
 mod audit;
+mod folders;
 mod item_sets;
 mod maildrops;
 mod queue;
@@ -24,11 +25,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, EntryId, FolderKey, MessageId, RemoteDelivery, Uidl, UnixTime,
+    AccountId, Address, Attributes, EntryId, FolderKey, MessageId, RemoteDelivery, Uid, Uidl,
+    UnixTime,
 };
 use parking_lot::Mutex;
 
 use crate::directory::{AddressEntry, Credentials, Profile};
+use crate::folders::{MailFolders, UidEpoch};
 use crate::queue::{Queue, QueueEntry};
 use crate::traces::{EventId, TraceEvent};
 use crate::trash::TrashEntry;
@@ -78,6 +81,9 @@ struct StoredData {
     accounts: BTreeMap<AccountId, (Profile, Credentials)>,
     /// Ordered by folder, then id: a listing is a part of it.
     listed: BTreeMap<(FolderKey, MessageId), ListedMessage>,
+    uid_epoch: Option<UidEpoch>,
+    /// The folders that were ever opened.
+    folders: BTreeMap<FolderKey, folders::NumberedFolder>,
     /// With the recipient of each message.
     trash: BTreeMap<(FolderKey, MessageId), (TrashEntry, Option<Address>)>,
     queue: BTreeMap<EntryId, QueueEntry>,
@@ -102,6 +108,8 @@ struct StoredData {
 struct ListedMessage {
     recipient: Option<Address>,
     imported_uidl: Option<Uidl>,
+    uid: Option<Uid>,
+    attributes: Attributes,
 }
 
 impl MemoryStore {
@@ -206,6 +214,10 @@ impl Store for MemoryStore {
     }
 
     fn queue(&self) -> Option<&dyn Queue> {
+        Some(self)
+    }
+
+    fn folders(&self) -> Option<&dyn MailFolders> {
         Some(self)
     }
 

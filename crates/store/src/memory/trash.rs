@@ -24,11 +24,13 @@ impl Trash for MemoryStore {
                     let entry = TrashEntry {
                         key,
                         message,
+                        attributes: listed.attributes,
                         times,
                     };
                     data.trash.insert((folder, id), (entry, listed.recipient));
                 }
             }
+            data.announce_change(folder);
             Ok(Removed::asserted_removed(ids.len()))
         })
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cassmail_mail::{Address, UnixTime};
 
 use crate::encryption::MailEncryption;
+use crate::folders::MailFolders;
 use crate::queue::Queue;
 use crate::traces::Traces;
 use crate::trash::Trash;
@@ -40,6 +41,11 @@ pub trait Store:
     /// The queue for mail to other servers; none if this store has none. Then messages with remote
     /// recipients cannot be committed.
     fn queue(&self) -> Option<&dyn Queue> {
+        None
+    }
+
+    /// UIDs and flags; none if this store cannot serve IMAP.
+    fn folders(&self) -> Option<&dyn MailFolders> {
         None
     }
 

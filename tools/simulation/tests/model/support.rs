@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random, ReversePath,
-    UnixTime,
+    AccountId, Address, Attributes, Clock, Delivery, IdMinter, MessageId, NodeId, Owner, Random,
+    ReversePath, UnixTime,
 };
 use cassmail_outbound::CpuWork;
 use cassmail_service::{ServiceOptions, Services};
@@ -212,6 +212,7 @@ pub(crate) fn delivery(id: MessageId, accounts: &[AccountId]) -> Delivery {
         folder: account.inbox(),
         recipient: None,
         uidl: None,
+        attributes: Attributes::of_new_mail(),
     };
     Delivery {
         reverse_path: ReversePath::Null,

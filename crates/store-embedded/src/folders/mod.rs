@@ -1,0 +1,131 @@
+//! UIDs and flags. Both are in the row with which a folder lists a message, so they go with it.
+//!
+//! | question | file |
+//! |---|---|
+//! | when does UIDVALIDITY change? | `epoch.rs` |
+//! | when does a message get its UID? | `refresh.rs` |
+//! | how does a session learn of a change? | `open_folders.rs` |
+
+mod epoch;
+mod open_folders;
+mod refresh;
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime};
+use cassmail_store::folders::{ChangeSignal, MailFolders, OpenFolder, UidEpoch};
+use cassmail_store::{ErrorKind, StoreError, StoreFuture, Timeout};
+
+pub(crate) use self::epoch::with_ended_epoch;
+pub(crate) use self::open_folders::OpenFolders;
+use self::open_folders::SharedFolder;
+use crate::Embedded;
+use crate::format::Format;
+use crate::maildrop_row::MaildropRow;
+use crate::rows::maildrop_key;
+use crate::shared::{Shared, Verb, damaged_row, unreadable};
+use crate::writer::Group;
+
+/// Rows that get their UID or their flags in one step. Deliveries wait for a step.
+const MAX_UPDATES_PER_STEP: usize = 500;
+
+impl MailFolders for Embedded {
+    fn begin_uids(&self, now: UnixTime) -> StoreFuture<'_, UidEpoch> {
+        Box::pin(epoch::begin(&self.shared, now))
+    }
+
+    fn has_served_imap(&self) -> StoreFuture<'_, bool> {
+        Box::pin(async { epoch::exists(&self.shared) })
+    }
+
+    fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>> {
+        Box::pin(async move {
+            let (folder, signal) = self.shared.open_folders.open(folder)?;
+            let open = SessionFolder {
+                shared: Arc::clone(&self.shared),
+                folder,
+                signal,
+            };
+
+            open.refresh().await?;
+            Ok(Box::new(open) as Box<dyn OpenFolder>)
+        })
+    }
+
+    fn change_flags(
+        &self,
+        folder: FolderKey,
+        ids: Vec<MessageId>,
+        change: FlagChange,
+        _timeout: Timeout,
+    ) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "change flags";
+        Box::pin(async move {
+            self.shared.raise_format(VERB, Format::IMAP).await?;
+
+            for (number, portion) in ids.chunks(MAX_UPDATES_PER_STEP).enumerate() {
+                let size = size_of_val(portion);
+                let portion = portion.to_vec();
+                let change = change.clone();
+                let step = move |group: &mut Group<'_>| {
+                    group.update_listed(folder, &portion, |row| {
+                        row.attributes.flags = change.apply(&row.attributes.flags);
+                        Ok(())
+                    })
+                };
+
+                let changed = self.shared.change(VERB, size, step).await;
+                changed.map_err(|error| match number {
+                    0 => error,
+                    _ => StoreError::caused(ErrorKind::Indeterminate, VERB, error),
+                })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
+        const VERB: Verb = "read the flags of a message";
+        Box::pin(async move {
+            let (space, key) = maildrop_key(folder, id);
+            let value = self.shared.snapshot(VERB)?.get(space, &key);
+            let value = value.map_err(|error| unreadable(VERB, error))?;
+
+            let value = value.ok_or_else(|| StoreError::new(ErrorKind::Missing, VERB))?;
+            let row = MaildropRow::decode(&value).ok_or_else(|| damaged_row(VERB))?;
+            Ok(row.attributes)
+        })
+    }
+}
+
+/// A folder as one session has it open.
+struct SessionFolder {
+    shared: Arc<Shared>,
+    folder: Arc<SharedFolder>,
+    signal: Arc<ChangeSignal>,
+}
+
+impl OpenFolder for SessionFolder {
+    fn refresh(&self) -> StoreFuture<'_, Arc<FolderView>> {
+        Box::pin(async {
+            self.signal.clear();
+            refresh::refresh(&self.shared, &self.folder).await?;
+            Ok(self.latest())
+        })
+    }
+
+    fn latest(&self) -> Arc<FolderView> {
+        Arc::clone(&self.folder.view.lock())
+    }
+
+    fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {
+        self.signal.poll(cx)
+    }
+}
+
+impl Drop for SessionFolder {
+    fn drop(&mut self) {
+        self.shared.open_folders.close(self.folder.key);
+    }
+}

@@ -1,0 +1,102 @@
+//! Derives the UIDVALIDITY of folders from the time at which their store began to give UIDs.
+
+use std::num::NonZeroU32;
+
+use cassmail_mail::{AccountId, Uid, UidValidity, UnixTime};
+
+/// 2026-01-01 00:00:00 UTC, from which epochs are counted.
+const ORIGIN: u64 = 1_767_225_600;
+
+/// Epochs and the hashes of accounts have 30 bits each, so that their sum stays below 2^31, which
+/// some clients need. That is 34 years of seconds.
+const RANGE: u64 = 1 << 30;
+
+/// The time during which the UIDs of a store are valid.
+///
+/// The ID of an account is a hash of its address. Without the epoch, a reinstalled server or a
+/// restored backup would repeat a UIDVALIDITY, with UIDs that name other messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct UidEpoch(pub u32);
+
+impl UidEpoch {
+    /// The epoch that begins with the next full second. It is later than the `previous` one of the
+    /// store, whatever the clock says.
+    pub fn beginning(now: UnixTime, previous: Option<Self>) -> Self {
+        // A device without a clock starts at the same second each time, but not at the same
+        // microsecond.
+        let next_second = now.as_micros().div_ceil(1_000_000);
+        let seconds = next_second.checked_sub(ORIGIN).unwrap_or(now.as_micros());
+
+        let earliest = previous.map_or(0, |previous| previous.0.saturating_add(1));
+        Self(within_range(seconds).max(earliest))
+    }
+
+    /// The second of the epoch. Clients must not learn of it earlier: a store that replaces this
+    /// one before that time would choose the same.
+    pub fn begins_at(self) -> UnixTime {
+        UnixTime::from_secs(ORIGIN + u64::from(self.0))
+    }
+
+    /// The UIDVALIDITY of an INBOX. Another account at the same address has another one.
+    pub fn validity_of_inbox(self, account: AccountId) -> UidValidity {
+        // The ID is a hash already.
+        let [a, b, c, d, ..] = account.to_key();
+        let hash = within_range(u32::from_be_bytes([a, b, c, d]).into());
+        UidValidity(NonZeroU32::MIN.saturating_add(hash.saturating_add(self.0)))
+    }
+
+    /// The lowest UID that a process gives which begins now: the age of the epoch in seconds.
+    ///
+    /// A store cannot notice that its files were replaced by a snapshot. But few folders get more
+    /// than a message each second, so the UIDs that it has forgotten are below this one.
+    pub fn lowest_new_uid(self, now: UnixTime) -> Uid {
+        let age = now.since(self.begins_at()).as_secs().min(RANGE);
+        u32::try_from(age)
+            .ok()
+            .and_then(Uid::new)
+            .unwrap_or(Uid::FIRST)
+    }
+}
+
+fn within_range(number: u64) -> u32 {
+    u32::try_from(number % RANGE).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    const NOW: UnixTime = UnixTime::from_micros((ORIGIN + 1000) * 1_000_000 + 1);
+
+    #[test]
+    fn a_store_that_replaces_a_served_one_has_a_higher_validity() {
+        let account = AccountId::from_key([0xff; 16]);
+        let first = UidEpoch::beginning(NOW, None);
+        let served_at = first.begins_at().after(Duration::from_micros(1));
+        let second = UidEpoch::beginning(served_at, None);
+
+        assert!(second.validity_of_inbox(account) > first.validity_of_inbox(account));
+        assert!(second.validity_of_inbox(account).0.get() < 1 << 31);
+    }
+
+    #[test]
+    fn a_wrong_clock_repeats_no_epoch() {
+        let previous = UidEpoch(5000);
+        assert!(UidEpoch::beginning(NOW, Some(previous)) > previous);
+
+        let after_boot = |micros| UidEpoch::beginning(UnixTime::from_micros(micros), None);
+        assert_ne!(after_boot(20_000_001), after_boot(20_000_002));
+    }
+
+    #[test]
+    fn new_uids_follow_the_clock_and_leave_half_of_all_numbers() {
+        let epoch = UidEpoch::beginning(NOW, None);
+        let lowest = |seconds| {
+            let now = epoch.begins_at().after(Duration::from_secs(seconds));
+            epoch.lowest_new_uid(now).get()
+        };
+        assert_eq!([0, 3600, 1 << 40].map(lowest), [1, 3600, 1 << 30]);
+    }
+}

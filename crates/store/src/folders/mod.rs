@@ -1,0 +1,77 @@
+//! What IMAP needs of a store: UIDs, flags, and word of changes.
+//!
+//! A delivery gives no UID. A message gets one when a session refreshes its folder, so deliveries
+//! and POP3 pay nothing for IMAP. Messages are added and removed by the verbs of
+//! [`Maildrops`](crate::Maildrops) and [`Trash`](crate::trash::Trash).
+
+mod change_signal;
+mod epoch;
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime};
+
+pub use self::change_signal::{ChangeSignal, ChangeSignals};
+pub use self::epoch::UidEpoch;
+use crate::{StoreFuture, Timeout};
+
+/// The UIDs and flags of all mail folders.
+pub trait MailFolders: Send + Sync {
+    /// Prepares the store for IMAP; a process calls it before it opens its first folder. Older
+    /// versions may refuse the store afterwards.
+    ///
+    /// *Promise*: the epoch is durable, and the same after each restart. A new store, a backup and
+    /// a salvaged store begin another one. It works in a full store. *Retry*: harmless. *Crash*:
+    /// the epoch has begun or not. *Cancel*: as a crash.
+    fn begin_uids(&self, now: UnixTime) -> StoreFuture<'_, UidEpoch>;
+
+    /// Whether [`MailFolders::begin_uids`] was ever called, so that messages may have flags.
+    ///
+    /// *Cancel*: harmless.
+    fn has_served_imap(&self) -> StoreFuture<'_, bool>;
+
+    /// Opens a folder for one session, and refreshes it.
+    ///
+    /// *Promise*, *Crash*, *Errors* and *Cancel*: those of [`OpenFolder::refresh`].
+    fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>>;
+
+    /// Changes the flags of messages.
+    ///
+    /// *Promise*: on return the flags are durable. Flags that the change does not concern stay,
+    /// also if others change them at the same time. Ids that are not listed are no error, and stay
+    /// unlisted. It works in a full store. *Retry*: harmless. *Crash*: each message has the old
+    /// flags or the new ones. *Errors*: `Indeterminate`, as a crash. *Cancel*: as a crash.
+    fn change_flags(
+        &self,
+        folder: FolderKey,
+        ids: Vec<MessageId>,
+        change: FlagChange,
+        timeout: Timeout,
+    ) -> StoreFuture<'_, ()>;
+
+    /// The flags and the date of a message. It changes nothing, so a backup can be asked.
+    ///
+    /// *Errors*: `Missing` when the folder has no such message. *Cancel*: harmless.
+    fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes>;
+}
+
+/// A mail folder that one session has open. All sessions of a folder share its view.
+pub trait OpenFolder: Send + Sync {
+    /// Gives UIDs to the messages that have none, in the order of their IDs, and returns the view.
+    ///
+    /// *Promise*: the view has every message whose commit was acknowledged before the call and
+    /// whose removal was not begun, with the changes of flags that were acknowledged; it has none
+    /// whose removal was acknowledged. Its UIDs are durable, and never name other messages. UIDNEXT
+    /// never falls, and no later view adds a UID below it. It works in a full store. *Retry*:
+    /// harmless. *Crash*: UIDs that no view had may be given or not. *Errors*: `Missing` when the
+    /// folder does not exist (any more); never a partial view. *Cancel*: harmless.
+    fn refresh(&self) -> StoreFuture<'_, Arc<FolderView>>;
+
+    /// The view of the last refresh by any session; read from memory. Keep it only for a moment:
+    /// the next change has to copy a view that is still in use.
+    fn latest(&self) -> Arc<FolderView>;
+
+    /// Ready, once, if the folder may have changed since this session began its last refresh.
+    fn poll_changed(&self, cx: &Context<'_>) -> Poll<()>;
+}
