@@ -8,6 +8,7 @@ use cassmail_store::encryption::KeyId;
 use cassmail_store::trash::trash_pages;
 use futures_util::TryStreamExt as _;
 
+use super::restore::SavedMail;
 use super::{Importer, RestoreOutcome, RestoreRequest};
 use crate::administration::{AdminResult, AdministrationError};
 use crate::policy::quota::Fullness;
@@ -67,19 +68,22 @@ impl Importer {
         }
 
         entries.sort_by_key(|entry| entry.key.id);
-        let (keys, messages): (Vec<_>, Vec<_>) = entries
+        let (keys, messages, attributes): (Vec<_>, Vec<_>, Vec<_>) = entries
             .into_iter()
-            .map(|entry| (entry.key, entry.message))
-            .unzip();
+            .map(|entry| (entry.key, entry.message, entry.attributes))
+            .collect();
+        let source = SavedMail {
+            store,
+            entries: &messages,
+            attributes: &attributes,
+        };
         let open = |index: usize| store.open_trashed(inbox, keys[index]);
         let request = RestoreRequest {
             again: true,
             is_dry_run: selection.is_dry_run,
             ..RestoreRequest::default()
         };
-        let outcomes = self
-            .restore_from(address, store, &messages, &open, &request)
-            .await?;
+        let outcomes = self.restore_from(address, source, &open, &request).await?;
 
         let mut report = TrashRestoreReport::default();
         for (message, outcome) in messages.iter().zip(outcomes) {

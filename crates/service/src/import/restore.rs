@@ -6,7 +6,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, SurrogateSize, Uidl, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, Attributes, FlagChange, MaildropEntry, MessageId, SurrogateSize,
+    SystemFlag, Uidl, UnixTime,
+};
 use cassmail_store::directory::AddressEntry;
 use cassmail_store::encryption::{KeyId, KeyState, Keyring};
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
@@ -17,8 +20,8 @@ use cassmail_store::{
 use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 
-use super::Importer;
 use super::repair::replacement_time;
+use super::{ImportWriter, Importer};
 use crate::administration::mail::MessageSummary;
 use crate::administration::{AdminResult, AdministrationError};
 use crate::mailbox::{import_digest, list_backup};
@@ -95,19 +98,30 @@ impl Importer {
         let mut trashed = HashMap::new();
         if request.with_trash {
             for entry in trash_pages(backup, inbox).try_concat().await? {
-                trashed.insert(entry.key.id, entry.key);
+                trashed.insert(entry.key.id, (entry.key, entry.attributes));
                 saved.push(entry.message);
             }
             saved.sort_by_key(|entry| entry.id);
         }
         let saved = selected(saved, &request.ids)?;
         let open = |place: usize| match trashed.get(&saved[place].id) {
-            Some(&key) => backup.open_trashed(inbox, key),
+            Some(&(key, _)) => backup.open_trashed(inbox, key),
             None => backup.open(inbox, saved[place].id),
         };
-        let outcomes = self
-            .restore_from(address, backup, &saved, &open, request)
-            .await?;
+        let mut attributes = Vec::new();
+        for entry in &saved {
+            attributes.push(match (trashed.get(&entry.id), backup.folders()) {
+                (Some((_, attributes)), _) => attributes.clone(),
+                (None, Some(folders)) => folders.attributes(inbox, entry.id).await?,
+                (None, None) => Attributes::of_new_mail(),
+            });
+        }
+        let source = SavedMail {
+            store: backup,
+            entries: &saved,
+            attributes: &attributes,
+        };
+        let outcomes = self.restore_from(address, source, &open, request).await?;
 
         let message = |(entry, outcome)| BackupMessage {
             summary: MessageSummary::of(entry),
@@ -116,15 +130,18 @@ impl Importer {
         Ok(saved.iter().zip(outcomes).map(message).collect())
     }
 
-    /// Restores the `saved` messages of `source` that the mailbox lacks. `open` takes their places.
+    /// Restores the messages of `source` that the mailbox lacks. `open` takes their places.
     pub(super) async fn restore_from<'a>(
         &self,
         address: &Address,
-        source: &dyn Store,
-        saved: &[MaildropEntry],
+        source: SavedMail<'_>,
         open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
         request: &RestoreRequest,
     ) -> AdminResult<Vec<RestoreOutcome>> {
+        let saved = source.entries;
+        let keeps_attributes = has_served_imap(source.store).await?
+            || has_served_imap(&*self.administration.store).await?;
+
         // In this order, a copy that another restore makes meanwhile does not look like a removed
         // one.
         let (mut imported, _) = self.record_imported(address, &[]).await?;
@@ -152,13 +169,17 @@ impl Importer {
                 (false, None) => received_at,
                 (false, Some(damaged)) => replacement_time(damaged, received_at),
             };
-            self.restore_message(open(place), &saved[place], address, unique_id, received_at)
-                .await
+            let mut message = self.message(address, unique_id, received_at).await?;
+            message.surrogate_size = saved[place].surrogate_size.map(SurrogateSize::octets);
+            if keeps_attributes {
+                message.owner.attributes = source.attributes_of_copy(place);
+            }
+            self.restore_message(open(place), message).await
         };
 
         // A dry run opens messages only if they may lack their keys, or share the damage.
         let has_damage = wanted.iter().any(|message| message.replaces.is_some());
-        if !request.is_dry_run || has_damage || may_lack_keys(source).await {
+        if !request.is_dry_run || has_damage || may_lack_keys(source.store).await {
             for group in wanted.chunks(MAX_CONCURRENT_COMMITS) {
                 let mut restores = Vec::new();
                 for message in group {
@@ -232,17 +253,12 @@ impl Importer {
     async fn restore_message(
         &self,
         open: StoreFuture<'_, Box<dyn BodyReader>>,
-        entry: &MaildropEntry,
-        address: &Address,
-        unique_id: Uidl,
-        received_at: UnixTime,
+        mut message: ImportWriter,
     ) -> AdminResult<RestoreOutcome> {
         let mut body = match open.await {
             Ok(body) => body,
             Err(error) => return outcome_of(error),
         };
-        let mut message = self.message(address, unique_id, received_at).await?;
-        message.surrogate_size = entry.surrogate_size.map(SurrogateSize::octets);
 
         loop {
             match body.next().await {
@@ -254,6 +270,35 @@ impl Importer {
 
         self.commit(message).await?;
         Ok(RestoreOutcome::Restored)
+    }
+}
+
+/// The messages of a backup or of a trash.
+#[derive(Clone, Copy)]
+pub(super) struct SavedMail<'a> {
+    pub(super) store: &'a dyn Store,
+    pub(super) entries: &'a [MaildropEntry],
+    /// The flags and the date of each entry.
+    pub(super) attributes: &'a [Attributes],
+}
+
+impl SavedMail<'_> {
+    /// A restored message keeps its date and its flags, except the one with which the next EXPUNGE
+    /// would remove it again.
+    fn attributes_of_copy(self, place: usize) -> Attributes {
+        let saved = &self.attributes[place];
+        Attributes {
+            flags: FlagChange::Remove(SystemFlag::Deleted.into()).apply(&saved.flags),
+            date: Some(saved.date_of(self.entries[place].id)),
+        }
+    }
+}
+
+/// Only IMAP shows flags and dates. Without it, storing them would just raise the store's format.
+async fn has_served_imap(store: &dyn Store) -> StoreResult<bool> {
+    match store.folders() {
+        Some(folders) => folders.has_served_imap().await,
+        None => Ok(false),
     }
 }
 
