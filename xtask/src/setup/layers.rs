@@ -36,7 +36,10 @@ const LAYERS: [(&str, &[&str]); 21] = [
             "php-cli",
         ],
     ),
-    ("dovecot", &["dovecot-lmtpd", "dovecot-pop3d"]),
+    (
+        "dovecot",
+        &["dovecot-imapd", "dovecot-lmtpd", "dovecot-pop3d"],
+    ),
     ("exim4-daemon-light", &["exim4-daemon-light"]),
     // With the module that reads the journal.
     ("fail2ban", &["fail2ban", "python3-systemd", "systemd"]),

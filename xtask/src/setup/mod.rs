@@ -14,7 +14,7 @@ use crate::command::{command, output, say};
 /// The clients for the tests: a command that succeeds if the client is complete, and its Debian
 /// package. swaks and Perl's POP3 client need an extra module for TLS, and mutt one for logins,
 /// which are separate packages.
-const CLIENTS: [(&str, &str); 33] = [
+const CLIENTS: [(&str, &str); 35] = [
     ("command -v curl", "curl"),
     ("command -v swaks", "swaks"),
     ("perl -MNet::SSLeay -e 1", "libnet-ssleay-perl"),
@@ -24,6 +24,8 @@ const CLIENTS: [(&str, &str); 33] = [
     ("command -v openssl", "openssl"),
     ("command -v getmail", "getmail6"),
     ("command -v mutt", "mutt"),
+    ("command -v mbsync", "isync"),
+    ("command -v offlineimap", "offlineimap3"),
     ("ls /usr/lib/*/sasl2/libplain.so*", "libsasl2-modules"),
     ("command -v sudo", "sudo"),
     ("command -v python3", "python3"),
