@@ -7,6 +7,7 @@
 
 mod accounts;
 mod audit;
+mod folders;
 mod item_sets;
 mod maildrops;
 mod queue;
@@ -24,6 +25,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Address, UnixTime};
 use cassmail_store::encryption::MailEncryption;
+use cassmail_store::folders::MailFolders;
 use cassmail_store::queue::Queue;
 use cassmail_store::{
     ErrorKind, Feature, Health, ListedKind, Reason, RecordKind, Store, StoreError, StoreFuture,
@@ -148,6 +150,13 @@ pub enum Verb {
     ListTrash,
     OpenTrashed,
     Purge,
+    BeginUids,
+    HasServedImap,
+    /// Includes the first refresh.
+    OpenFolder,
+    Refresh,
+    ChangeFlags,
+    Attributes,
     Due,
     Entry,
     OpenQueued,
@@ -347,6 +356,11 @@ impl Verb {
             Self::Remove | Self::Trash => "remove messages",
             Self::ListTrash => "list the trash",
             Self::Purge => "purge the trash",
+            Self::BeginUids => "prepare the store for IMAP",
+            Self::HasServedImap => "read the epoch of UIDs",
+            Self::OpenFolder | Self::Refresh => "list the mail folder",
+            Self::ChangeFlags => "change flags",
+            Self::Attributes => "read the flags of a message",
             Self::Due => "list the queue",
             Self::Entry => "read the queue entry",
             Self::OpenQueued => "open the queued message",
@@ -454,6 +468,10 @@ impl Store for FaultyStore {
 
     fn queue(&self) -> Option<&dyn Queue> {
         self.inner.queue().map(|_| self as &dyn Queue)
+    }
+
+    fn folders(&self) -> Option<&dyn MailFolders> {
+        self.inner.folders().map(|_| self as &dyn MailFolders)
     }
 
     fn encryption(&self) -> Option<&dyn MailEncryption> {

@@ -1,0 +1,82 @@
+//! The UIDs and flags of a store that injects faults.
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime};
+use cassmail_store::folders::{MailFolders, OpenFolder, UidEpoch};
+use cassmail_store::{ErrorKind, Reason, StoreError, StoreFuture, Timeout};
+
+use super::{FaultyStore, Script, Verb};
+
+impl FaultyStore {
+    /// Runs an operation on the mail folders of the wrapped store.
+    fn on_folders<'a, T: Send + 'a>(
+        &'a self,
+        verb: Verb,
+        ask: impl FnOnce(&'a dyn MailFolders) -> StoreFuture<'a, T>,
+    ) -> StoreFuture<'a, T> {
+        let none = || -> StoreFuture<'a, T> {
+            let engine = ErrorKind::Unavailable(Reason::Engine);
+            let error = StoreError::caused(engine, verb.as_str(), "the store serves no IMAP");
+            Box::pin(std::future::ready(Err(error)))
+        };
+        self.run(verb, self.inner.folders().map_or_else(none, ask))
+    }
+}
+
+impl MailFolders for FaultyStore {
+    fn begin_uids(&self, now: UnixTime) -> StoreFuture<'_, UidEpoch> {
+        self.on_folders(Verb::BeginUids, |folders| folders.begin_uids(now))
+    }
+
+    fn has_served_imap(&self) -> StoreFuture<'_, bool> {
+        self.on_folders(Verb::HasServedImap, MailFolders::has_served_imap)
+    }
+
+    fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>> {
+        let open = self.on_folders(Verb::OpenFolder, |folders| folders.open_folder(folder));
+        Box::pin(async {
+            let folder = FaultyFolder {
+                inner: open.await?,
+                script: self.script.clone(),
+            };
+            Ok(Box::new(folder) as Box<dyn OpenFolder>)
+        })
+    }
+
+    fn change_flags(
+        &self,
+        folder: FolderKey,
+        ids: Vec<MessageId>,
+        change: FlagChange,
+        timeout: Timeout,
+    ) -> StoreFuture<'_, ()> {
+        self.on_folders(Verb::ChangeFlags, |folders| {
+            folders.change_flags(folder, ids, change, timeout)
+        })
+    }
+
+    fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
+        self.on_folders(Verb::Attributes, |folders| folders.attributes(folder, id))
+    }
+}
+
+struct FaultyFolder {
+    inner: Box<dyn OpenFolder>,
+    script: Script,
+}
+
+impl OpenFolder for FaultyFolder {
+    fn refresh(&self) -> StoreFuture<'_, Arc<FolderView>> {
+        Box::pin(self.script.run(Verb::Refresh, self.inner.refresh()))
+    }
+
+    fn latest(&self) -> Arc<FolderView> {
+        self.inner.latest()
+    }
+
+    fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {
+        self.inner.poll_changed(cx)
+    }
+}
