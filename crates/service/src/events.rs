@@ -180,7 +180,7 @@ impl Events {
         match self.protocol {
             // The reply to AUTH is recorded instead, as `SmtpRefused`.
             Protocol::Smtp => {}
-            Protocol::Pop3 => self.record(peer, || refused_login(user, failure)),
+            Protocol::Pop3 | Protocol::Imap => self.record(peer, || refused_login(user, failure)),
         }
     }
 
@@ -499,7 +499,7 @@ fn refused_by_pop3(
     }))
 }
 
-/// The record of a failed login by POP3; the client is told less.
+/// The record of a failed login by POP3 or IMAP; the client is told less.
 fn refused_login(user: &str, failure: &LoginFailure) -> EventKind {
     let (reason, text) = match failure {
         LoginFailure::Wrong(reason) => (RejectReason::Login, (*reason).to_owned()),

@@ -49,6 +49,8 @@ labels! {
         Smtp = "smtp",
         /// POP3.
         Pop3 = "pop3",
+        /// IMAP.
+        Imap = "imap",
     }
 
     /// Whether something succeeded.
@@ -312,7 +314,7 @@ impl Protocol {
     pub fn fetches_mail(self) -> bool {
         match self {
             Self::Smtp => false,
-            Self::Pop3 => true,
+            Self::Pop3 | Self::Imap => true,
         }
     }
 }

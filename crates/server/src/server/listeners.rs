@@ -171,6 +171,7 @@ fn tls_use(
     let alpn = match protocol {
         Protocol::Smtp => "smtp",
         Protocol::Pop3 => "pop3",
+        Protocol::Imap => "imap",
     };
     let mut service = TlsService::new(certificates, &[alpn]).map_err(Failure::configuration)?;
     if let Some(authorities) = reloadable.client_certificates.of_listener(&listener.name) {
