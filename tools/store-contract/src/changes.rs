@@ -3,7 +3,7 @@
 use cassmail_mail::{AccountId, UnixTime};
 use cassmail_store::directory::{
     AccountState, AddressEntry, AppPassword, Author, Bound, Change, Credentials, Deputy,
-    DomainEntry, LoginService, MailboxSettings as _, Profile,
+    DomainEntry, LoginService, MailboxSettings as _, Profile, ServiceSet,
 };
 use cassmail_store::sets::{FurtherSenders, change_further_senders, further_senders};
 use cassmail_store::{ErrorKind, Records as _};
@@ -31,7 +31,7 @@ async fn change(fixture: &Fixture, id: AccountId, change: Change<Credentials>) -
 fn app_password(name: &str) -> AppPassword {
     AppPassword {
         name: name.to_owned(),
-        services: vec![LoginService::Pop3, LoginService::Submission],
+        services: ServiceSet::from_iter([LoginService::Pop3, LoginService::Imap]),
         sha_256: format!("00ff of {name}"),
         scram_sha_256: Some("SCRAM-SHA-256$4096:c2FsdA==$...".to_owned()),
         created_at: 1_700_000_000_000_000,

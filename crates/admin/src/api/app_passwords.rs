@@ -2,7 +2,7 @@
 
 use axum::Json;
 use cassmail_mail::Address;
-use cassmail_store::directory::{LoginService, Scope};
+use cassmail_store::directory::{ListedService, Scope, ServiceSet};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -32,8 +32,11 @@ pub const REMOVE: Endpoint<(Address, String), (), ()> = Endpoint::delete(
 #[schema(as = AppPassword)]
 pub struct AppPasswordInfo {
     pub name: String,
-    #[schema(schema_with = schemas::services)]
-    pub services: Vec<LoginService>,
+    #[schema(schema_with = schemas::listed_services)]
+    pub services: Vec<ListedService>,
+    /// Whether it opens IMAP. Only one that was created for IMAP does.
+    #[serde(default)]
+    pub imap: bool,
     /// In seconds since 1970.
     pub created_at: u64,
 }
@@ -43,8 +46,32 @@ pub struct AppPasswordInfo {
 #[schema(as = NewAppPassword)]
 pub struct NewAppPassword {
     pub name: String,
-    #[schema(schema_with = schemas::services)]
-    pub services: Vec<LoginService>,
+    #[schema(schema_with = schemas::listed_services)]
+    pub services: Vec<ListedService>,
+    /// Whether it opens IMAP, which is no value of `services`; by default it does not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub imap: bool,
+}
+
+impl AppPasswordInfo {
+    /// All services that the app password opens.
+    pub fn service_set(&self) -> ServiceSet {
+        ServiceSet {
+            listed: self.services.clone(),
+            imap: self.imap,
+        }
+    }
+}
+
+impl NewAppPassword {
+    /// The request for an app password that opens these services.
+    pub fn new(name: String, services: ServiceSet) -> Self {
+        Self {
+            name,
+            services: services.listed,
+            imap: services.imap,
+        }
+    }
 }
 
 /// The new app password; it cannot be shown again.

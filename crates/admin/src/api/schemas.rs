@@ -1,7 +1,9 @@
 //! What the description says of values whose types say less: words from a short list.
 
 use cassmail_service::{Fullness, login_services};
-use cassmail_store::directory::{AccountState, AliasSenders, OwnStsMode, Scope, SelfService};
+use cassmail_store::directory::{
+    AccountState, AliasSenders, ListedService, OwnStsMode, Scope, SelfService,
+};
 use cassmail_store::traces::RejectReason;
 use serde::Serialize;
 use serde_json::Value;
@@ -59,8 +61,9 @@ pub(crate) fn service() -> Object {
     one_of(login_services().map(word))
 }
 
-pub(crate) fn services() -> Array {
-    ArrayBuilder::new().items(service()).build()
+pub(crate) fn listed_services() -> Array {
+    let all = [ListedService::Pop3, ListedService::Submission];
+    ArrayBuilder::new().items(one_of(all.map(word))).build()
 }
 
 pub(crate) fn scope() -> Object {

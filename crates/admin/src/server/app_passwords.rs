@@ -3,6 +3,7 @@
 use axum::Json;
 use cassmail_mail::Address;
 use cassmail_service::administration::accounts::AppPasswordSummary;
+use cassmail_store::directory::ServiceSet;
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::List;
@@ -21,7 +22,8 @@ impl From<AppPasswordSummary> for AppPasswordInfo {
     fn from(summary: AppPasswordSummary) -> Self {
         Self {
             name: summary.name,
-            services: summary.services,
+            services: summary.services.listed,
+            imap: summary.services.imap,
             created_at: summary.created_at.as_secs(),
         }
     }
@@ -38,10 +40,19 @@ async fn add(
     api: Api,
     call: Call<Address, Json<NewAppPassword>>,
 ) -> ApiResult<Json<CreatedAppPassword>> {
-    let NewAppPassword { name, services } = call.input.0;
+    let NewAppPassword {
+        name,
+        services,
+        imap,
+    } = call.input.0;
+    let services = ServiceSet {
+        listed: services,
+        imap,
+    };
+
     let created = api
         .administration
-        .add_app_password(&call.at, &name, services);
+        .add_app_password(&call.at, &name, services.iter().collect());
     let password = created.await?.expose().to_owned();
     Ok(Json(CreatedAppPassword { password }))
 }

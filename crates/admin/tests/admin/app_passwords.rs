@@ -23,8 +23,14 @@ async fn an_app_password_is_created_shown_once_listed_and_removed() {
     let body = json!({ "name": "printer/2", "services": ["submission"] });
     api.post(BOBS, &body).await;
     let expected = json!([
-        { "name": "Bob's phone", "services": ["pop3", "submission"], "created_at": 1_700_000_000 },
-        { "name": "printer/2", "services": ["submission"], "created_at": 1_700_000_000 },
+        {
+            "name": "Bob's phone", "services": ["pop3", "submission"], "imap": false,
+            "created_at": 1_700_000_000,
+        },
+        {
+            "name": "printer/2", "services": ["submission"], "imap": false,
+            "created_at": 1_700_000_000,
+        },
     ]);
     assert_eq!(Value::from(listed(&api).await), expected);
     let shown = api.get(BOBS).await;
@@ -33,6 +39,17 @@ async fn an_app_password_is_created_shown_once_listed_and_removed() {
     assert_eq!(removed.status, 204);
     api.delete(&format!("{BOBS}/printer%2F2")).await;
     assert!(listed(&api).await.is_empty());
+}
+
+#[tokio::test]
+async fn imap_is_a_field_of_its_own_and_needs_no_other_service() {
+    let api = TestApi::with_accounts().await;
+    let body = json!({ "name": "phone", "services": [], "imap": true });
+    assert_eq!(api.post(BOBS, &body).await.status, 201);
+
+    let phone = &listed(&api).await[0];
+    assert_eq!(phone["services"], json!([]));
+    assert_eq!(phone["imap"], true);
 }
 
 #[tokio::test]

@@ -449,11 +449,11 @@ pub(crate) enum AppPasswordCommand {
         address: String,
         /// Name of the app password, such as the device
         name: String,
-        /// Service that accepts it [default: both]
+        /// Service that accepts it [default: all]
         #[arg(long = "for", value_name = "SERVICE")]
         service: Option<LoginService>,
     },
-    /// List app passwords: name, services, date of creation
+    /// List app passwords: name, services besides IMAP, date of creation, whether it opens IMAP
     List {
         /// Address of the account
         address: String,
@@ -473,8 +473,10 @@ pub(crate) enum AppPasswordCommand {
 /// A service with logins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LoginService {
-    /// To fetch mail.
+    /// To fetch mail by POP3.
     Pop3,
+    /// To read mail by IMAP.
+    Imap,
     /// To send mail.
     Submission,
 }

@@ -217,9 +217,17 @@ fn an_app_password_is_printed_once_listed_and_removed(target: CommandTarget) {
         "{listed}"
     );
     assert!(lines[1].starts_with("printer\tsubmission\t2"), "{listed}");
+    assert!(lines[0].ends_with("\timap"), "{listed}");
+    assert!(lines[1].ends_with("\tnot created for imap"), "{listed}");
     assert!(lines.len() == 2 && !listed.contains(made.trim_end()));
     assert_eq!(run(&["remove", "bob@here.example", "her phone"]), "");
-    assert_eq!(run(&["list", "bob@here.example"]).lines().count(), 1);
+    run(&["add", "bob@here.example", "tablet", "--for", "imap"]);
+    let listed = run(&["list", "bob@here.example"]);
+    assert_eq!(listed.lines().count(), 2);
+    assert!(
+        listed.contains("\ntablet\t-\t2") && listed.ends_with("\timap\n"),
+        "{listed}"
+    );
     for (words, said) in [
         (
             ["remove", "bob@here.example", "her phone"],

@@ -119,6 +119,19 @@ $ store recount --json
     );
 }
 
+#[test]
+fn a_server_from_before_imap_creates_an_app_password_for_the_other_services() {
+    let post = "> POST /v1/accounts/ann%40a.example/app-passwords";
+    let detail = "unknown field `imap`, expected `name` or `services`";
+    replay(&format!(
+        r#"$ account app-password add ann@a.example phone
+{post} 422 {{"title":"Unprocessable Entity","status":422,"detail":"{detail}"}}
+{post} 201 {{"password":"fku28bzpc6skycc8e4eug7cq"}}
+1 fku28bzpc6skycc8e4eug7cq
+2 the app password does not open IMAP: the running server is too old"#
+    ));
+}
+
 /// A real server would have to run for a day before it warns: retention needs proven time.
 #[test]
 fn a_rule_that_removes_mail_is_set_in_a_terminal_without_a_question_after_yes() {

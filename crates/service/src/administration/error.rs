@@ -199,7 +199,7 @@ pub enum AdministrationError {
     #[error("{0} has {MAX_APP_PASSWORDS} app passwords already, the maximum; remove one first")]
     TooManyAppPasswords(Address),
     /// An app password that would be valid for no service.
-    #[error("expected pop3, submission, or both as services of the app password")]
+    #[error("expected pop3, submission, or both as services of the app password, or IMAP")]
     NoService,
     /// The account may not write the address in `From` anyway.
     #[error("{1} has no further sender {0}; list all with: cassmail account senders {1}")]

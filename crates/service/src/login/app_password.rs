@@ -5,7 +5,9 @@
 //! nothing. For passwords that people choose see [`crate::Passwords`].
 
 use cassmail_mail::{Secret, hex};
-use cassmail_store::directory::{Credentials, LoginService};
+use cassmail_store::directory::{AppPassword, Credentials, LoginService};
+use cassmail_wire::sasl::Proof;
+use cassmail_wire::sasl::scram::ScramKeys;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq as _;
 
@@ -48,23 +50,50 @@ pub(crate) fn matching(
     password: &Secret,
     service: LoginService,
 ) -> Option<String> {
+    let found = find(credentials, password).filter(|app| app.services.contains(service))?;
+    Some(found.name.clone())
+}
+
+/// The app password that a client has sent or proved, if it does not open the service.
+pub(super) fn of_other_service<'a>(
+    credentials: &'a Credentials,
+    proof: &Proof,
+    service: Option<LoginService>,
+) -> Option<&'a AppPassword> {
+    let is_for_others =
+        |app: &&AppPassword| !service.is_some_and(|service| app.services.contains(service));
+
+    match proof {
+        Proof::Password(password) => find(credentials, password).filter(is_for_others),
+        Proof::Scram(proof) => {
+            let mut candidates = credentials.app_passwords.iter().filter(is_for_others);
+            candidates.find(|app| {
+                let keys = app.scram_sha_256.as_deref().map(str::parse::<ScramKeys>);
+                matches!(keys, Some(Ok(keys)) if keys.verify(proof).is_some())
+            })
+        }
+        Proof::Token(_) => None,
+    }
+}
+
+/// The app password that was typed, whichever services it opens.
+fn find<'a>(credentials: &'a Credentials, password: &Secret) -> Option<&'a AppPassword> {
     if credentials.app_passwords.is_empty() {
         return None;
     }
+
     let digests = drawn_forms(password).map(|form| digest(&form));
     let is_it = |kept: &str| {
         let kept = kept.as_bytes();
         digests.iter().any(|own| own.as_bytes().ct_eq(kept).into())
     };
-    let all = credentials.app_passwords.iter();
-    let mut opening = all.filter(|app| app.services.contains(&service));
-    let found = opening.find(|app| is_it(&app.sha_256))?;
-    Some(found.name.clone())
+    let mut all = credentials.app_passwords.iter();
+    all.find(|app| is_it(&app.sha_256))
 }
 
 #[cfg(test)]
 mod tests {
-    use cassmail_store::directory::AppPassword;
+    use cassmail_store::directory::ServiceSet;
 
     use super::*;
 
@@ -86,7 +115,7 @@ mod tests {
             let mut credentials = Credentials::of_hash("*");
             credentials.app_passwords.push(AppPassword {
                 name: "phone".to_owned(),
-                services: vec![LoginService::Pop3],
+                services: ServiceSet::from_iter([LoginService::Pop3]),
                 sha_256: digest(&Secret::new((*drawn).to_owned())),
                 scram_sha_256: None,
                 created_at: 0,
@@ -106,7 +135,7 @@ mod tests {
         let mut credentials = Credentials::of_hash("*");
         credentials.app_passwords.push(AppPassword {
             name: "phone".to_owned(),
-            services: vec![LoginService::Pop3],
+            services: ServiceSet::from_iter([LoginService::Pop3]),
             sha_256: digest(&phone),
             scram_sha_256: None,
             created_at: 0,
@@ -114,6 +143,7 @@ mod tests {
         let opens = |password: &Secret, service| matching(&credentials, password, service);
         assert_eq!(opens(&phone, LoginService::Pop3).as_deref(), Some("phone"));
         assert_eq!(opens(&phone, LoginService::Submission), None);
+        assert_eq!(opens(&phone, LoginService::Imap), None);
         assert_eq!(opens(&draw().unwrap(), LoginService::Pop3), None);
         assert_eq!(opens(&Secret::new(String::new()), LoginService::Pop3), None);
     }

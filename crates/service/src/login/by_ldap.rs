@@ -9,10 +9,10 @@ use cassmail_store::directory::{Change, LoginService};
 use cassmail_wire::sasl::{LoginSuccess, Proof};
 
 use super::ldap::{LdapLogin, LdapQuery, WRONG_PASSWORD};
+use super::login_services::other_service_reason;
 use super::throttle::Attempt;
 use super::{
-    FoundAccount, LoggedIn, LoginFailure, Logins, MatchedCredential, app_password, login_services,
-    verdict,
+    FoundAccount, LoggedIn, LoginFailure, Logins, MatchedCredential, app_password, verdict,
 };
 
 impl Logins {
@@ -81,8 +81,8 @@ impl Logins {
                 login.query.password = None;
                 MatchedCredential::AppPassword(name)
             }
-            None if login_services().any(|other| app_password_for(other).is_some()) => {
-                return Err(LoginFailure::Wrong("app password of another service"));
+            None if app_password::of_other_service(credentials, proof, service).is_some() => {
+                return Err(LoginFailure::Wrong(other_service_reason(service)));
             }
             None => MatchedCredential::Own,
         };

@@ -44,8 +44,8 @@ use cassmail_wire::sasl::{LoginAttempt, LoginSuccess, Proof};
 use crate::old_server::{OldMailboxes, OldServerError};
 use last_logins::LastLogins;
 use ldap::{Ldap, LdapOptions};
-use login_services::asks_old_server;
 pub use login_services::login_services;
+use login_services::{asks_old_server, other_service_reason};
 use name_lookup::FoundAccount;
 pub use name_lookup::NameLookup;
 use oauth::OAuthTokens;
@@ -320,9 +320,9 @@ impl Logins {
             }
         };
 
-        let former = found
+        let proved_keys = found
             .as_ref()
-            .and_then(|found| self.former(found, &login.proof));
+            .and_then(|found| self.invalid_scram_keys(found, &login.proof, service));
         let verdict = match token_owner {
             Some(Err(reason)) => Err(LoginFailure::Wrong(reason)),
             Some(Ok(_)) => {
@@ -348,7 +348,7 @@ impl Logins {
             Ok(_) => AttemptOutcome::Correct,
             Err(LoginFailure::NoScramKeys) => AttemptOutcome::Unverifiable,
             Err(failure) if self.is_guess(name, failure) => {
-                AttemptOutcome::Wrong(secret_of(&login.proof).or(former.as_ref()))
+                AttemptOutcome::Wrong(secret_of(&login.proof).or(proved_keys.as_ref()))
             }
             Err(_) => AttemptOutcome::Unknown,
         };
@@ -410,12 +410,23 @@ impl Logins {
         self.upgrades.finish().await;
     }
 
-    /// Identifies the former password that a SCRAM proof was made with, if it was one. The same
-    /// wrong password must count once, but a proof looks different each time.
-    fn former(&self, found: &FoundAccount, proof: &Proof) -> Option<Secret> {
-        let Proof::Scram(proof) = proof else {
+    /// Identifies the password that a SCRAM proof was made with, if it is a former one, or an app
+    /// password of another service. The same wrong password must count once, but a proof looks
+    /// different each time.
+    fn invalid_scram_keys(
+        &self,
+        found: &FoundAccount,
+        proof: &Proof,
+        service: Option<LoginService>,
+    ) -> Option<Secret> {
+        let Proof::Scram(scram_proof) = proof else {
             return None;
         };
+
+        if let Some(app) = app_password::of_other_service(&found.credentials, proof, service) {
+            return app.scram_sha_256.clone().map(Secret::new);
+        }
+
         let now = self.clock.wall().as_micros();
         let kept_for = self.options.throttle.ttl.as_micros();
         let mut known = found.credentials.former.iter().filter(|former| {
@@ -424,7 +435,7 @@ impl Logins {
         });
         let known = known.find(|former| {
             let keys: Result<ScramKeys, _> = former.scram_sha_256.parse();
-            keys.is_ok_and(|keys| keys.verify(proof).is_some())
+            keys.is_ok_and(|keys| keys.verify(scram_proof).is_some())
         });
         known.map(|former| Secret::new(former.scram_sha_256.clone()))
     }
@@ -520,19 +531,22 @@ impl Logins {
                 self.match_password(client, password, found.as_ref(), service)
                     .await?
             }
-            Proof::Scram(proof) => {
-                let matched = match_scram(found.as_ref(), proof, service);
-                // App passwords may have keys all the same, but they are too long to be guessed.
-                let lacks_keys = found
-                    .as_ref()
-                    .is_some_and(|found| found.credentials.scram_sha_256.is_none());
-                if matched.is_none() && lacks_keys {
-                    return Err(LoginFailure::NoScramKeys);
-                }
-                matched
-            }
+            Proof::Scram(proof) => match_scram(found.as_ref(), proof, service),
             Proof::Token(_) => None,
         };
+
+        if matched.is_none()
+            && let Some(FoundAccount { credentials, .. }) = &found
+        {
+            // This counts like any wrong password, so that a thief learns nothing from the reply.
+            if app_password::of_other_service(credentials, &login.proof, service).is_some() {
+                return Err(LoginFailure::Wrong(other_service_reason(service)));
+            }
+            // App passwords may have keys all the same, but they are too long to be guessed.
+            if matches!(login.proof, Proof::Scram(_)) && credentials.scram_sha_256.is_none() {
+                return Err(LoginFailure::NoScramKeys);
+            }
+        }
         verdict(found, matched)
     }
 
@@ -733,7 +747,7 @@ fn match_scram(
     let own = (None, credentials.scram_sha_256.as_deref());
     let of_apps = credentials.app_passwords.iter();
     let of_apps =
-        of_apps.filter(|app| service.is_some_and(|service| app.services.contains(&service)));
+        of_apps.filter(|app| service.is_some_and(|service| app.services.contains(service)));
     let of_apps = of_apps.map(|app| (Some(&app.name), app.scram_sha_256.as_deref()));
 
     std::iter::once(own)

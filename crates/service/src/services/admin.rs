@@ -83,6 +83,7 @@ impl AdminServices {
             admin_logins: logins.clone(),
             pop3: mail.pop3.clone(),
             smtp: mail.smtp.clone(),
+            imap_sessions: shared.imap_sessions.clone(),
         };
 
         let trace_ttl = options.trace.as_ref().map(|trace| trace.keep);

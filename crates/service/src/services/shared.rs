@@ -17,6 +17,7 @@ use crate::login::password::{PasswordError, Passwords};
 use crate::old_server::OldServerTable;
 use crate::policy::quota::Quotas;
 use crate::policy::retention::RetentionWorker;
+use crate::policy::session_count::SessionCounter;
 use crate::policy::trash::TrashPolicy;
 use crate::relays::Relays;
 use crate::trace_recorder::TraceRecorder;
@@ -38,6 +39,7 @@ pub(super) struct SharedParts {
     pub(super) ldap: Arc<Ldap>,
     pub(super) open_logins: Arc<OpenLogins>,
     pub(super) last_logins: Arc<LastLogins>,
+    pub(super) imap_sessions: Arc<SessionCounter>,
     pub(super) old_servers: Arc<OldServerTable>,
     pub(super) activity: Arc<Activity>,
 }
@@ -129,6 +131,7 @@ impl SharedParts {
             ldap: Arc::new(ldap),
             open_logins,
             last_logins,
+            imap_sessions: Arc::default(),
             old_servers: Arc::default(),
             activity: Arc::default(),
         })

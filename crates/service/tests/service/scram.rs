@@ -6,7 +6,7 @@ use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script, Verb};
 use cassmail_mail::Secret;
 use cassmail_service::administration::accounts::NewPassword;
 use cassmail_service::{LoginFailure, MaildropLock, NameLookup, Pop3Handler, SmtpHandler};
-use cassmail_store::directory::LoginService;
+use cassmail_store::directory::{DomainAccess, LoginService};
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 use cassmail_wire::Source;
 use cassmail_wire::sasl::{
@@ -271,6 +271,57 @@ async fn an_app_password_logs_in_only_to_its_services() {
     assert_eq!(logged_in.app_password.as_deref(), Some("phone"));
     assert!(by_password(LoginService::Pop3).await.is_err());
     assert_eq!(scram(&node, "bob", PASSWORD).await, "in", "the own one too");
+}
+
+#[tokio::test]
+async fn an_app_password_without_imap_is_refused_with_advice_and_counts_once_for_each_mechanism() {
+    let node = TestNode::build().await;
+    let bob = address(BOB);
+    let services = vec![LoginService::Pop3, LoginService::Submission];
+    let made = node
+        .administration
+        .add_app_password(&bob, "phone", services);
+    let made = made.await.unwrap();
+
+    for _ in 0..3 {
+        let by_scram = try_scram(&node, "bob", made.expose(), LoginService::Imap).await;
+        let reason = by_scram.unwrap_err();
+        assert!(reason.ends_with("create a new one that opens IMAP"));
+
+        let attempt = LoginAttempt::of_password("bob", made.expose());
+        let by_password = node
+            .logins
+            .check(attempt, LoginService::Imap, source())
+            .await;
+        assert!(matches!(by_password, Err(LoginFailure::Wrong(same)) if same == reason));
+    }
+
+    let throttled = node
+        .live_status
+        .throttled(&DomainAccess::All)
+        .await
+        .unwrap();
+    assert_eq!(throttled.iter().map(|summary| summary.used).max(), Some(2));
+}
+
+#[tokio::test]
+async fn an_app_password_for_imap_opens_nothing_else() {
+    let node = TestNode::build().await;
+    let bob = address(BOB);
+    let services = vec![LoginService::Imap];
+    let made = node
+        .administration
+        .add_app_password(&bob, "phone", services);
+    let made = made.await.unwrap();
+
+    for service in cassmail_service::login_services() {
+        let by_scram = try_scram(&node, "bob", made.expose(), service).await;
+        assert_eq!(by_scram.is_ok(), service == LoginService::Imap);
+
+        let attempt = LoginAttempt::of_password("bob", made.expose());
+        let by_password = node.logins.check(attempt, service, source()).await;
+        assert_eq!(by_password.is_ok(), service == LoginService::Imap);
+    }
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ pub(crate) mod changes;
 mod domain_handover;
 mod forwards;
 mod login_records;
+mod login_services;
 pub(crate) mod quota;
 pub(crate) mod record;
 mod renaming;
@@ -31,10 +32,11 @@ pub use domain_handover::{
 };
 pub use forwards::{Binding, Deputy, Forwarding, Target};
 pub use login_records::LoginRecord;
+pub use login_services::{ListedService, LoginService, ServiceSet};
 pub use quota::Quota;
 pub use record::{
     AccountState, AddressEntry, AddressFilter, AliasSenders, AppPassword, Credentials, DomainEntry,
-    FormerPassword, LDAP_MARKER, LoginService, Profile, RecordError, ldap_entry_id,
+    FormerPassword, LDAP_MARKER, Profile, RecordError, ldap_entry_id,
 };
 pub use renaming::Renaming;
 pub use retention::{Bound, Retention};

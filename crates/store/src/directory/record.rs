@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::caps::Caps;
 use crate::directory::forwards::{Deputy, DeputyJson, Forwarding, ForwardingJson};
+use crate::directory::login_services::ServiceSet;
 use crate::directory::quota::Quota;
 use crate::directory::retention::Retention;
 use crate::directory::self_service::SelfService;
@@ -208,7 +209,8 @@ pub struct AppPassword {
     /// The name that its owner gave it. Only changes at two nodes can give two the same name.
     pub name: String,
     /// The services that accept it.
-    pub services: Vec<LoginService>,
+    #[serde(flatten)]
+    pub services: ServiceSet,
     /// SHA-256 of the password, in hexadecimal. The password is random and has more than a hundred
     /// bits, so it cannot be found by trying, however fast the hash is.
     pub sha_256: String,
@@ -218,16 +220,6 @@ pub struct AppPassword {
     pub scram_sha_256: Option<String>,
     /// When it was created, in microseconds since 1970.
     pub created_at: u64,
-}
-
-/// A service with logins.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum LoginService {
-    /// Fetching mail.
-    Pop3,
-    /// Sending mail.
-    Submission,
 }
 
 /// A record that cannot be decoded.
@@ -727,6 +719,7 @@ where
 mod tests {
     use super::*;
     use crate::directory::Bound;
+    use crate::directory::LoginService;
 
     fn address(text: &str) -> Address {
         text.parse().unwrap()
@@ -876,7 +869,7 @@ mod tests {
     fn for_a_phone() -> AppPassword {
         AppPassword {
             name: "phone".to_owned(),
-            services: vec![LoginService::Pop3, LoginService::Submission],
+            services: ServiceSet::from_iter([LoginService::Pop3, LoginService::Imap]),
             sha_256: "5ec2e7".to_owned(),
             scram_sha_256: None,
             created_at: 5,

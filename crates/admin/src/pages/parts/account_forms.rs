@@ -13,7 +13,8 @@ use crate::problem::Problem;
 /// What an app password for this service may do.
 fn service_label(service: LoginService) -> &'static str {
     match service {
-        LoginService::Pop3 => "Fetch mail",
+        LoginService::Pop3 => "Fetch mail by POP3",
+        LoginService::Imap => "Read mail by IMAP",
         LoginService::Submission => "Send mail",
     }
 }
@@ -31,13 +32,25 @@ pub(in crate::pages) fn app_password_table<'a>(
     ];
     let mut table = Table::new("App passwords", columns);
     for one in all {
-        let services = login_services().filter(|service| one.services.contains(service));
+        let opened = one.service_set();
+        let services = login_services().filter(|service| opened.contains(*service));
         let may: Vec<_> = services.map(service_label).collect();
         let remove = removal().hidden("name", &one.name);
         let remove = remove.button_for("Remove", &one.name);
         table.row([&one.name, &may.join(", "), &day(one.created_at), &remove]);
     }
-    table.or(empty("No app passwords yet.", ""))
+
+    let without_imap = all.iter().filter(|app| !app.imap);
+    let without_imap: Vec<_> = without_imap.map(|app| app.name.as_str()).collect();
+    html! {
+        (table.or(empty("No app passwords yet.", "")))
+        @if !without_imap.is_empty() {
+            p.quiet {
+                "Not created for IMAP: " (without_imap.join(", ")) ". "
+                "To use IMAP on such a device, give it a new app password."
+            }
+        }
+    }
 }
 
 /// A password in groups, which are easier to type. What is copied has no spaces.
@@ -68,10 +81,9 @@ impl Form<'_> {
 
 impl Typed {
     pub(in crate::pages) fn app_password(&self) -> Result<NewAppPassword, Problem> {
-        Ok(NewAppPassword {
-            name: self.text("name").trim().to_owned(),
-            services: self.values("services")?,
-        })
+        let name = self.text("name").trim().to_owned();
+        let services: Vec<LoginService> = self.values("services")?;
+        Ok(NewAppPassword::new(name, services.into_iter().collect()))
     }
 
     pub(in crate::pages) fn vacation(&self) -> VacationRequest {

@@ -110,8 +110,24 @@ async fn an_app_password_is_shown_once_and_works_until_it_is_removed() {
     );
     let list = browser.follow(&made, "Done").await;
     assert!(!list.text().contains(&secret) && !api.get("/v1/audit").await.text.contains(&secret));
+    assert!(list.text().contains("Not created for IMAP: phone."));
     browser.press(&list, "Remove: phone", &[]).await.done();
     assert!(!api.log_in_to_mail("bob@here.example", &secret).await);
+}
+
+#[tokio::test]
+async fn a_new_app_password_opens_imap_unless_that_is_unticked() {
+    let api = with_accounts().await;
+    let mut browser = api.alice().await;
+    let form = browser.open(&at("app-passwords")).await.form("Create");
+    let made = browser.send(&form.set("name", "phone")).await.expect(200);
+
+    let phone = &api.shown(&format!("{BOB}/app-passwords")).await[0];
+    assert_eq!(phone["services"], json!(["pop3", "submission"]));
+    assert_eq!(phone["imap"], true);
+    let list = browser.follow(&made, "Done").await.text();
+    assert!(list.contains("Fetch mail by POP3, Read mail by IMAP, Send mail"));
+    assert!(!list.contains("Not created for IMAP"));
 }
 
 #[tokio::test]

@@ -1,15 +1,17 @@
 //! `account app-password`: creates, lists and removes app passwords.
 
 use axum::Json;
-use cassmail_admin::Client;
-use cassmail_admin::api::app_passwords::{self, NewAppPassword};
+use cassmail_admin::api::app_passwords::{
+    self, AppPasswordInfo, CreatedAppPassword, NewAppPassword,
+};
+use cassmail_admin::{Client, ClientError};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_service::login_services;
 use cassmail_store::directory::LoginService;
 
 use crate::cli::{self, AppPasswordCommand};
-use crate::commands::api::call;
+use crate::commands::api::{call, parse, refused};
 use crate::commands::output::{day, print_list, word};
 
 /// Runs an `account app-password` command.
@@ -19,21 +21,10 @@ pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -
             address,
             name,
             service,
-        } => {
-            let is_chosen =
-                |other: &LoginService| service.is_none_or(|chosen| chosen == argument_for(*other));
-            let services = login_services().filter(is_chosen).collect();
-            let new = Json(NewAppPassword { name, services });
-            let created = call(client, &app_passwords::ADD, [&address], &new).await?;
-            print::data(&created.password);
-        }
+        } => add(client, &address, name, service).await?,
         AppPasswordCommand::List { address, json } => {
             let listed = call(client, &app_passwords::LIST, [&address], &()).await?;
-            print_list(&listed, json, |one| {
-                let services: Vec<_> = one.services.iter().map(word).collect();
-                let created = day(one.created_at);
-                format!("{}\t{}\t{created}", one.name, services.join(" "))
-            });
+            print_list(&listed, json, line);
         }
         AppPasswordCommand::Remove { address, name } => {
             call(client, &app_passwords::REMOVE, [&address, &name], &()).await?;
@@ -42,10 +33,62 @@ pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -
     Ok(())
 }
 
+/// Creates an app password for the chosen service, or else for all, and prints it.
+async fn add(
+    client: &Client,
+    address: &str,
+    name: String,
+    chosen: Option<cli::LoginService>,
+) -> Outcome {
+    let is_chosen =
+        |service: &LoginService| chosen.is_none_or(|chosen| chosen == argument_for(*service));
+    let services = login_services().filter(is_chosen).collect();
+    let mut request = Json(NewAppPassword::new(name, services));
+
+    let mut answer = client.call(&app_passwords::ADD, [address], &request).await;
+    // After an upgrade of the package, the old server runs until it is restarted.
+    if chosen.is_none() && answer.as_ref().is_err_and(is_from_before_imap) {
+        request.imap = false;
+        answer = client.call(&app_passwords::ADD, [address], &request).await;
+        if answer.is_ok() {
+            print::remark("the app password does not open IMAP: the running server is too old");
+        }
+    }
+
+    let created: CreatedAppPassword = parse(&answer.map_err(refused)?)?;
+    print::data(&created.password);
+    Ok(())
+}
+
+/// Whether the server has refused a request because it does not know IMAP.
+fn is_from_before_imap(error: &ClientError) -> bool {
+    const REFUSAL: &str = "unknown field `imap`";
+    matches!(error, ClientError::Refused(problem) if problem.detail.contains(REFUSAL))
+}
+
+/// The line of an app password in the list. IMAP has a column of its own, since scripts read the
+/// first three.
+fn line(app: &AppPasswordInfo) -> String {
+    let services: Vec<_> = app.services.iter().map(word).collect();
+    let services = if services.is_empty() {
+        "-".to_owned()
+    } else {
+        services.join(" ")
+    };
+    let imap = if app.imap {
+        "imap"
+    } else {
+        "not created for imap"
+    };
+
+    format!("{}\t{services}\t{}\t{imap}", app.name, day(app.created_at))
+}
+
 /// The value on the command line that chooses a service.
 fn argument_for(service: LoginService) -> cli::LoginService {
     match service {
         LoginService::Pop3 => cli::LoginService::Pop3,
+        LoginService::Imap => cli::LoginService::Imap,
         LoginService::Submission => cli::LoginService::Submission,
     }
 }

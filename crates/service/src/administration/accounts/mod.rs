@@ -33,7 +33,8 @@ use cassmail_directory::Receiver;
 use cassmail_mail::{AccountId, Address, Domain, LocalPart, MessageId, Secret, UnixTime};
 use cassmail_store::directory::{
     AccountState, AddressEntry, AppPassword, Bound, Change, Credentials, DomainEntry, Forwarding,
-    LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits, ldap_entry_id,
+    LoginService, MailboxSettings, Profile, Quota, Retention, SendingLimits, ServiceSet,
+    ldap_entry_id,
 };
 use cassmail_store::sets::SetOwner;
 use cassmail_store::{
@@ -185,7 +186,7 @@ pub struct AppPasswordSummary {
     /// What its owner calls it.
     pub name: String,
     /// The services that it is valid for.
-    pub services: Vec<LoginService>,
+    pub services: ServiceSet,
     /// When it was created.
     pub created_at: UnixTime,
 }
@@ -403,7 +404,6 @@ impl Administration {
         if !fits {
             return Err(AdministrationError::BadAppPasswordName);
         }
-        let services = each_once(services);
         if services.is_empty() {
             return Err(AdministrationError::NoService);
         }
@@ -426,7 +426,7 @@ impl Administration {
             .scram_keys(password.clone(), &account, &credentials);
         let made = AppPassword {
             name: name.to_owned(),
-            services,
+            services: ServiceSet::from_iter(services),
             sha_256: app_password::digest(&password),
             scram_sha_256: keys.await?,
             created_at: self.clock.wall().as_micros(),

@@ -17,6 +17,7 @@ use crate::administration::administrators::AdminLogins;
 use crate::administration::administrators::admin_login::id_of_administrator;
 use crate::login::throttle::{ThrottleKey, Throttled};
 use crate::login::{Logins, login_services};
+use crate::policy::session_count::SessionCounter;
 use crate::pop3::{Pop3Service, UnreadableReport};
 use crate::smtp::SmtpService;
 
@@ -33,10 +34,12 @@ pub struct LiveStatus {
     pub logins: Arc<Logins>,
     /// Logins of administrators.
     pub admin_logins: Arc<AdminLogins>,
-    /// Sessions that fetch mail.
+    /// Sessions that fetch mail by POP3.
     pub pop3: Arc<Pop3Service>,
     /// Sessions that send mail.
     pub smtp: Arc<SmtpService>,
+    /// The number of IMAP sessions of each account.
+    pub(crate) imap_sessions: Arc<SessionCounter>,
 }
 
 /// A source or account with failed logins. At the limit, further logins are refused without a
@@ -76,7 +79,7 @@ pub enum ThrottleTarget {
 /// What wrong passwords were tried for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoginKind {
-    /// SMTP and POP3.
+    /// SMTP, POP3 and IMAP.
     Mail,
     /// The HTTP API.
     Administration,
@@ -195,13 +198,16 @@ impl LiveStatus {
         let sessions = login_services().flat_map(|service| {
             let sessions = match service {
                 LoginService::Pop3 => self.pop3.sessions(),
+                LoginService::Imap => self.imap_sessions.all(),
                 LoginService::Submission => self.smtp.sessions(),
             };
+            // For each service, since idle IMAP sessions would crowd out all others.
             sessions
                 .into_iter()
+                .take(MAX_LISTED_ACCOUNTS)
                 .map(move |(id, open)| (id, service, open))
         });
-        let sessions: Vec<_> = sessions.take(MAX_LISTED_ACCOUNTS).collect();
+        let sessions: Vec<_> = sessions.collect();
 
         let mut summaries = Vec::new();
         for (id, service, open) in sessions {

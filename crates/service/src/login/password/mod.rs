@@ -546,7 +546,7 @@ pub(crate) mod tests {
         let keys = ScramKeys::derive(&secret("y"), b"of old", 8).to_string();
         credentials.app_passwords.push(AppPassword {
             name: "phone".to_owned(),
-            services: Vec::new(),
+            services: cassmail_store::directory::ServiceSet::default(),
             sha_256: String::new(),
             scram_sha_256: Some(keys),
             created_at: 0,
