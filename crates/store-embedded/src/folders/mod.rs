@@ -22,8 +22,9 @@ pub(crate) use self::open_folders::OpenFolders;
 use self::open_folders::SharedFolder;
 use crate::Embedded;
 use crate::format::Format;
+use crate::index::{RowKey, Space};
 use crate::maildrop_row::MaildropRow;
-use crate::rows::maildrop_key;
+use crate::rows::{account_key, maildrop_key};
 use crate::shared::{Shared, Verb, damaged_row, unreadable};
 use crate::writer::Group;
 
@@ -88,11 +89,17 @@ impl MailFolders for Embedded {
     fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
         const VERB: Verb = "read the flags of a message";
         Box::pin(async move {
-            let (space, key) = maildrop_key(folder, id);
-            let value = self.shared.snapshot(VERB)?.get(space, &key);
-            let value = value.map_err(|error| unreadable(VERB, error))?;
+            let snapshot = self.shared.snapshot(VERB)?;
+            let get = |(space, key): RowKey| {
+                let value = snapshot.get(space, &key);
+                let value = value.map_err(|error| unreadable(VERB, error))?;
+                value.ok_or_else(|| StoreError::new(ErrorKind::Missing, VERB))
+            };
 
-            let value = value.ok_or_else(|| StoreError::new(ErrorKind::Missing, VERB))?;
+            // The rows of a removed account stay until the cleaner reaches them.
+            get(account_key(Space::Profile, folder.account_of_inbox()))?;
+
+            let value = get(maildrop_key(folder, id))?;
             let row = MaildropRow::decode(&value).ok_or_else(|| damaged_row(VERB))?;
             Ok(row.attributes)
         })
