@@ -37,10 +37,10 @@ async fn a_newer_format_is_refused_with_its_number() {
     closed_store(folder.path()).await;
     let format = folder.path().join("FORMAT");
     let text = fs::read_to_string(&format).unwrap();
-    fs::write(&format, text.replace("format 1", "format 6")).unwrap();
+    fs::write(&format, text.replace("format 1", "format 7")).unwrap();
     assert_refused(
         folder.path(),
-        "has format 6, this version supports formats up to 5; install the newer version",
+        "has format 7, this version supports formats up to 6; install the newer version",
     );
 }
 
