@@ -42,4 +42,4 @@ impl Subject for Memory {
     }
 }
 
-contract_tests!(Memory);
+contract_tests!(Memory, with_folders);

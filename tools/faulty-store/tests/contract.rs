@@ -41,4 +41,4 @@ impl Subject for FaultlessStore {
     }
 }
 
-contract_tests!(FaultlessStore);
+contract_tests!(FaultlessStore, with_folders);

@@ -12,7 +12,8 @@
 //!    cassmail_store_contract::contract_tests!(MyStore);
 //!    ```
 //!
-//!    A store that writes to a disk adds `encrypted_contract_tests!(MyStore);`.
+//!    A store that writes to a disk adds `encrypted_contract_tests!(MyStore);`. One that serves
+//!    IMAP writes `(MyStore, with_folders)` in both; a test fails if it does not.
 //!
 //! 3. Run `cargo test`. Every test appears as `contract::<sentence>` or `model::<sentence>`; the
 //!    doc comment of the function with that name says which promise it is about.
@@ -41,6 +42,7 @@ pub mod crash;
 pub mod delivery;
 mod encrypted;
 mod fixture;
+pub mod folders;
 pub mod item_sets;
 pub mod keys;
 mod list;

@@ -2,15 +2,33 @@
 
 /// Creates every test of the suite for the given [`Subject`](crate::Subject), in the modules
 /// `contract` and `model`.
+///
+/// A store that serves IMAP adds `with_folders`, and gets the module `folders`. Other stores do not
+/// have those tests, so that they cannot count as passed.
 #[macro_export]
 macro_rules! contract_tests {
     ($subject:ident) => {
+        $crate::contract_tests!($subject, has_folder_tests: false);
+    };
+    ($subject:ident, with_folders) => {
+        $crate::contract_tests!($subject, has_folder_tests: true);
+
+        mod folders {
+            $crate::for_folder_tests!(tests_of);
+        }
+    };
+    ($subject:ident, has_folder_tests: $has_folder_tests:literal) => {
         fn back_end() -> $crate::BackEnd {
             $crate::BackEnd::of::<$subject>()
         }
 
         mod contract {
             $crate::for_all_tests!(tests_of);
+
+            #[test]
+            fn the_tests_of_folders_run_if_the_store_serves_imap() {
+                $crate::compiled::assert_serves_imap(super::back_end(), $has_folder_tests);
+            }
         }
 
         mod model {
@@ -20,10 +38,20 @@ macro_rules! contract_tests {
 }
 
 /// Creates every test of the suite once more with encryption on, in the module `encrypted::suite`,
-/// and the tests of keys in `encrypted::keys`.
+/// and the tests of keys in `encrypted::keys`. `with_folders` adds `encrypted::folders`.
 #[macro_export]
 macro_rules! encrypted_contract_tests {
     ($subject:ident) => {
+        $crate::encrypted_contract_tests!($subject, {});
+    };
+    ($subject:ident, with_folders) => {
+        $crate::encrypted_contract_tests!($subject, {
+            mod folders {
+                $crate::for_folder_tests!(tests_of);
+            }
+        });
+    };
+    ($subject:ident, { $($other_module:item)? }) => {
         mod encrypted {
             fn back_end() -> $crate::BackEnd {
                 $crate::BackEnd::of::<$crate::Encrypted<super::$subject>>()
@@ -37,6 +65,8 @@ macro_rules! encrypted_contract_tests {
             mod keys {
                 $crate::for_key_tests!(tests_of);
             }
+
+            $($other_module)?
         }
     };
 }
@@ -69,6 +99,54 @@ macro_rules! for_key_tests {
             a_key_is_retired_a_day_after_it_was_current,
             a_lost_key_is_replaced_and_retired_at_once,
             the_digest_of_an_imported_body_is_encrypted,
+        ]);
+    };
+}
+
+/// Calls a macro with the tests that need a store that serves IMAP.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! for_folder_tests {
+    ($each:ident) => {
+        $crate::$each!(run, folders: [
+            the_epoch_stays_after_a_retry_a_crash_and_a_restart,
+            a_new_store_begins_its_epoch_at_the_first_login,
+            first_logins_at_the_same_time_get_one_epoch,
+            after_an_interruption_the_epoch_has_begun_or_not,
+            a_store_has_served_imap_from_the_first_login_on,
+            a_new_account_at_an_old_address_has_another_validity,
+            a_renamed_account_keeps_its_validity_and_its_uids,
+            an_opened_folder_has_the_listed_messages_in_the_order_of_their_ids,
+            late_mail_with_an_old_id_gets_a_new_uid,
+            a_repeated_refresh_changes_no_uid,
+            a_removed_message_leaves_the_view_with_its_keywords,
+            uids_stay_after_a_crash_and_a_restart,
+            an_emptied_folder_gives_no_uid_again,
+            an_imported_id_that_is_removed_and_stored_again_is_new_mail,
+            a_refresh_after_thousands_of_changes_has_them_all,
+            a_cancelled_refresh_loses_no_change,
+            a_cancelled_opening_disturbs_no_other_session,
+            a_crash_during_a_refresh_keeps_the_uids_that_were_shown,
+            the_folder_of_a_removed_or_unknown_account_is_missing,
+            a_full_store_gives_durable_uids_and_flags,
+            a_message_with_a_damaged_body_stays_in_the_view,
+            a_closed_store_refuses_the_verbs_of_folders,
+            attributes_of_a_commit_are_durable_and_in_the_view,
+            a_repeated_commit_keeps_the_uid_and_later_flags,
+            a_change_of_flags_concerns_only_its_flags_and_messages,
+            the_most_flags_that_a_message_can_have_survive_a_crash,
+            changes_of_other_flags_at_the_same_time_are_all_kept,
+            flags_for_ids_that_are_not_listed_list_nothing,
+            after_an_interruption_a_message_has_the_old_flags_or_the_new,
+            each_owner_of_a_shared_message_has_their_own_flags,
+            a_trashed_message_leaves_the_view_and_keeps_its_attributes,
+            the_attributes_of_a_message_that_is_not_listed_are_missing,
+            a_session_gets_the_view_of_the_last_refresh_by_any_session,
+            each_kind_of_change_wakes_a_waiting_session_once,
+            a_refresh_takes_the_signal_of_its_own_session_only,
+            a_change_of_another_folder_wakes_no_session,
+            a_session_that_refreshes_only_when_woken_gets_all_mail,
+            sessions_that_work_at_the_same_time_agree_on_all_uids,
         ]);
     };
 }
@@ -434,6 +512,16 @@ macro_rules! functions_of {
 pub mod compiled {
     for_all_tests!(functions_of);
     for_key_tests!(functions_of);
+    for_folder_tests!(functions_of);
+
+    /// Fails if a store serves IMAP without the tests for it, or has them in vain.
+    pub fn assert_serves_imap(back_end: crate::BackEnd, has_folder_tests: bool) {
+        crate::fixture::run(back_end, move |fixture| {
+            let serves_imap = fixture.store().folders().is_some();
+            assert_eq!(serves_imap, has_folder_tests, "see `with_folders`");
+            Box::pin(std::future::ready(()))
+        });
+    }
 }
 
 #[cfg(test)]
@@ -467,6 +555,10 @@ mod tests {
             include_str!("traces.rs"),
             include_str!("queue.rs"),
             include_str!("keys.rs"),
+            include_str!("folders/epoch.rs"),
+            include_str!("folders/flags.rs"),
+            include_str!("folders/refresh.rs"),
+            include_str!("folders/sessions.rs"),
         ] {
             let tests = source.lines().filter_map(|line| {
                 let name = line.strip_prefix("pub ")?.trim_start_matches("async ");

@@ -104,5 +104,5 @@ impl Subject for FolderStore {
     }
 }
 
-contract_tests!(FolderStore);
-encrypted_contract_tests!(FolderStore);
+contract_tests!(FolderStore, with_folders);
+encrypted_contract_tests!(FolderStore, with_folders);
