@@ -16,6 +16,7 @@ use super::{CheckFault, CheckReport, message, walk};
 use crate::OpenError;
 use crate::disk::SegmentNumber;
 use crate::index::Space;
+use crate::maildrop_row::MaildropRow;
 use crate::queue::entry_of;
 use crate::rows::{decode_number, decode_trashed, listed_id, trashed_id};
 use crate::segment::Extent;
@@ -41,9 +42,12 @@ pub(super) fn compare(
     walk(shared, |space, key, value| match space {
         Space::Maildrop => {
             checked.listed += 1;
-            match listed_id(key) {
-                Some(id) => sums.add(id),
-                None => checked.report(CheckFault::Row("a mailbox")),
+            let id = listed_id(key);
+            if let Some(id) = id {
+                sums.add(id);
+            }
+            if id.is_none() || MaildropRow::decode(value).is_none() {
+                checked.report(CheckFault::Row("a mailbox"));
             }
         }
         Space::Trash => match trashed_id(key).zip(decode_trashed(value)) {

@@ -393,7 +393,8 @@ mod tests {
                 let mut id = [0; 16];
                 id[..8].copy_from_slice(&number.to_be_bytes());
                 let key = maildrop_key(alice.inbox(), MessageId::from_key(id));
-                group.batch.put(key, Vec::new());
+                // A valid row, so that the missing body is its only fault.
+                group.batch.put(key, vec![1, 0, 0]);
             }
             Ok(())
         });

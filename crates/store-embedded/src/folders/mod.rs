@@ -136,3 +136,84 @@ impl Drop for SessionFolder {
         self.shared.open_folders.close(self.folder.key);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use cassmail_mail::Flags;
+
+    use super::*;
+    use crate::CheckFault;
+    use crate::inspect::{StoredFormat, describe};
+    use crate::testing::TestStore;
+
+    const NOW: UnixTime = UnixTime::from_secs(1_800_000_000);
+
+    fn stored_row(test: &TestStore, id: MessageId) -> Vec<u8> {
+        let (space, key) = maildrop_key(test.account.inbox(), id);
+        let snapshot = test.store.shared.snapshot("read").unwrap();
+        snapshot.get(space, &key).unwrap().unwrap()
+    }
+
+    /// A store with one message that has a UID and the keyword `Work`.
+    async fn store_with_flags() -> (TestStore, MessageId) {
+        let test = TestStore::open().await;
+        let inbox = test.account.inbox();
+        let id = test.deliver(b"body").await;
+        test.store.begin_uids(NOW).await.unwrap();
+        test.store.open_folder(inbox).await.unwrap();
+
+        let change = FlagChange::Add(Flags::from_names(["Work"]).unwrap());
+        let timeout = Timeout(std::time::Duration::MAX);
+        let changing = test.store.change_flags(inbox, vec![id], change, timeout);
+        changing.await.unwrap();
+        (test, id)
+    }
+
+    #[tokio::test]
+    async fn a_row_keeps_its_old_bytes_until_its_folder_is_opened() {
+        // The size, no UIDL and no recipient.
+        const OLD_ROW: [u8; 3] = [4, 0, 0];
+        let test = TestStore::open().await;
+
+        let before = test.deliver(b"body").await;
+        test.store.begin_uids(NOW).await.unwrap();
+        let after = test.deliver(b"body").await;
+        assert_eq!(stored_row(&test, before), OLD_ROW);
+        assert_eq!(stored_row(&test, after), OLD_ROW);
+
+        test.store.open_folder(test.account.inbox()).await.unwrap();
+        // No surrogate, no presence bits, the UID, no system flags and no keywords.
+        assert_eq!(stored_row(&test, after), [4, 0, 0, 0, 0, 2, 0, 0]);
+    }
+
+    #[tokio::test]
+    async fn an_inspection_shows_the_uid_and_the_flags_of_a_row() {
+        let (test, id) = store_with_flags().await;
+        let row = stored_row(&test, id);
+
+        let decoded = describe(StoredFormat::MaildropRow, &row).unwrap();
+        assert!(decoded.text.contains("Uid(1)"), "{}", decoded.text);
+        assert!(decoded.text.contains("Work"), "{}", decoded.text);
+        assert_eq!(decoded.encoded, row);
+    }
+
+    #[tokio::test]
+    async fn a_row_with_damaged_flags_fails_a_refresh_and_the_check() {
+        let (test, id) = store_with_flags().await;
+        let inbox = test.account.inbox();
+        assert!(test.store.check().await.unwrap().faults.is_empty());
+
+        let mut row = stored_row(&test, id);
+        row.pop();
+        let damage = move |group: &mut Group<'_>| {
+            group.batch.put(maildrop_key(inbox, id), row);
+            Ok(())
+        };
+        test.store.shared.change("damage", 0, damage).await.unwrap();
+
+        let refusal = test.store.open_folder(inbox).await.err().unwrap();
+        assert_eq!(refusal.kind(), ErrorKind::Corrupt);
+        let faults = test.store.check().await.unwrap().faults;
+        assert!(matches!(faults[..], [CheckFault::Row("a mailbox")]));
+    }
+}
