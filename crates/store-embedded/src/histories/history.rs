@@ -2,20 +2,24 @@
 //! start.
 
 use std::fmt;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, EntryId, MessageId, Random};
+use cassmail_mail::{AccountId, EntryId, FlagChange, Flags, FolderView, MessageId, Random};
 use cassmail_store::directory::AddressEntry;
+use cassmail_store::folders::MailFolders as _;
 use cassmail_store::{Accounts, Maildrops, MessageWriter, StoreResult, Usage, Usages};
+use futures_util::FutureExt as _;
 
 use super::erasure::COPY_PACE;
+use super::imap_clients::ImapClients;
 use super::ledger::{Certainty, Ledger, Place};
 use super::machine::{
     SEGMENT_SIZE, STORE_TIMEOUT, SimulatedMachine, Verb, address, attempt, delivery, drive, submit,
 };
-use crate::ErasureError;
 use crate::disk::DiskFault;
+use crate::{Embedded, ErasureError};
 
 /// Accounts that always exist; `guest` is created and removed.
 const RESIDENTS: [&str; 3] = ["alice", "bob", "carol"];
@@ -70,6 +74,7 @@ pub(super) struct History {
     machine: SimulatedMachine,
     random: Random,
     ledger: Ledger,
+    clients: ImapClients,
     residents: Vec<AccountId>,
     guest: Guest,
     totals: HistoryTotals,
@@ -89,6 +94,24 @@ enum CompletedOperation {
     Removed(AccountId, Vec<MessageId>, StoreResult<()>),
     /// An entry of the queue was completed.
     Completed(EntryId, StoreResult<()>),
+    Refreshed(AccountId, StoreResult<Arc<FolderView>>),
+    FlagsChanged(FlagRequest, StoreResult<()>),
+}
+
+/// A change of the flags of some listed messages.
+struct FlagRequest {
+    account: AccountId,
+    ids: Vec<MessageId>,
+    change: FlagChange,
+}
+
+impl FlagRequest {
+    async fn perform(self, store: &Embedded) -> CompletedOperation {
+        let folder = self.account.inbox();
+        let change = self.change.clone();
+        let changing = store.change_flags(folder, self.ids.clone(), change, STORE_TIMEOUT);
+        CompletedOperation::FlagsChanged(self, changing.await)
+    }
 }
 
 impl History {
@@ -124,6 +147,8 @@ impl History {
             history.deliver_one_by_one();
             history.deliver_and_remove_together();
             history.deliver_interleaved();
+            history.change_flags();
+            history.refresh_a_folder();
             history.machine.store().maintain();
         }
         let operations = history.machine.world.operations() - before;
@@ -144,6 +169,7 @@ impl History {
             machine,
             random: Random::new(!seed),
             ledger: Ledger::default(),
+            clients: ImapClients::default(),
             residents,
             guest: Guest {
                 id: None,
@@ -168,7 +194,7 @@ impl History {
         self.machine.world.set_fault(fault);
         let is_tight = self.random.once_in(6);
         self.machine.world.state().capacity = is_tight.then_some(8 * SEGMENT_SIZE);
-        for _ in 0..self.random.between(3, 14) {
+        for _ in 0..self.random.between(4, 18) {
             self.step();
         }
         self.end_life(fault.is_some());
@@ -177,7 +203,7 @@ impl History {
     }
 
     fn step(&mut self) {
-        match self.random.between(0, 12) {
+        match self.random.between(0, 16) {
             0 | 1 => self.deliver_one_by_one(),
             2 | 3 => self.deliver_and_remove_together(),
             4 => self.deliver_interleaved(),
@@ -185,6 +211,9 @@ impl History {
             6 => self.change_the_guest(),
             7 => self.defer_some(),
             8 | 9 => self.rewrite_a_segment(),
+            10 | 11 => self.refresh_a_folder(),
+            12 => self.change_flags(),
+            13 => self.cancel_a_refresh(),
             _ => {
                 for _ in 0..self.random.between(1, 6) {
                     self.machine.store().maintain();
@@ -223,6 +252,7 @@ impl History {
 
     /// Ends at random: closes the store, kills the process, or cuts the power.
     fn end_life(&mut self, is_to_fail: bool) {
+        self.clients.log_out();
         match self.random.between(0, 3) {
             0 => {
                 self.machine.close();
@@ -277,6 +307,7 @@ impl History {
             }
         }
         self.ledger.reconcile(&self.machine, &accounts);
+        self.clients.reconcile(&self.machine, &accounts);
     }
 
     /// Finds out whether the guest exists.
@@ -395,6 +426,9 @@ impl History {
             .collect();
         let mut completions = self.ledger.queued();
         completions.retain(|_| self.random.once_in(3));
+        let flag_request = self.some_flag_request();
+        let reader = self.owners()[0];
+        let session = self.clients.session(&self.machine, reader);
         let store = self.machine.store();
         let mut verbs: Vec<Verb<'_, CompletedOperation>> = Vec::new();
         for (places, body, id) in wanted {
@@ -414,6 +448,14 @@ impl History {
                     .remove(account.inbox(), ids.clone(), STORE_TIMEOUT)
                     .await;
                 CompletedOperation::Removed(account, ids, removed.map(drop))
+            }));
+        }
+        if let Some(request) = flag_request {
+            verbs.push(Box::pin(request.perform(store)));
+        }
+        if let Ok(session) = session {
+            verbs.push(Box::pin(async move {
+                CompletedOperation::Refreshed(reader, session.refresh().await)
             }));
         }
         let mut all = Vec::new();
@@ -475,6 +517,48 @@ impl History {
             let done = drive(store, commit).map(|stored| stored.id());
             self.note(CompletedOperation::Delivered(id, places, body, done));
         }
+    }
+
+    fn refresh_a_folder(&mut self) {
+        let account = self.owners()[0];
+        // A failed refresh tells the client nothing.
+        let _ = self.clients.refresh(&self.machine, account);
+    }
+
+    /// Drops a refresh whose numbering is in the write queue; it joins the next group.
+    fn cancel_a_refresh(&mut self) {
+        let account = self.owners()[0];
+        if let Ok(session) = self.clients.session(&self.machine, account) {
+            self.deliver_one_by_one();
+            session.refresh().now_or_never();
+            self.clients.note_view(account, session.latest());
+        }
+    }
+
+    fn change_flags(&mut self) {
+        if let Some(request) = self.some_flag_request() {
+            let store = self.machine.store();
+            let done = drive(store, request.perform(store));
+            self.note(done);
+        }
+    }
+
+    fn some_flag_request(&mut self) -> Option<FlagRequest> {
+        let (account, ids) = self.some_listed()?;
+
+        let mut names = vec!["\\Seen", "\\Deleted", "Uploaded", "Work"];
+        names.retain(|_| self.random.once_in(2));
+        let flags = Flags::from_names(names).expect("flags");
+        let change = match self.random.below(3) {
+            0 => FlagChange::Add(flags),
+            1 => FlagChange::Remove(flags),
+            _ => FlagChange::Replace(flags),
+        };
+        Some(FlagRequest {
+            account,
+            ids,
+            change,
+        })
     }
 
     /// Attempts to send that fail for now: the entries are due at another time.
@@ -547,6 +631,16 @@ impl History {
                 self.totals.removed += u64::from(outcome.is_ok());
                 let gone = Certainty::of(&outcome);
                 self.ledger.removed(account.into(), &ids, gone);
+            }
+            CompletedOperation::Refreshed(account, outcome) => {
+                if let Ok(view) = outcome {
+                    self.clients.note_view(account, view);
+                }
+            }
+            CompletedOperation::FlagsChanged(request, outcome) => {
+                let is_done = Certainty::of(&outcome);
+                self.clients
+                    .note_change(request.account, &request.ids, &request.change, is_done);
             }
         }
     }

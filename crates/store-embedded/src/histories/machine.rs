@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Attributes, Delivery, EntryId, IdMinter, MaildropEntry, MessageId, NodeId,
-    Owner, QueueHint, RecipientResult, RemoteReply, ReversePath, UnixTime,
+    AccountId, Address, Attributes, Delivery, EntryId, Flags, IdMinter, InternalDate,
+    MaildropEntry, MessageId, NodeId, Owner, QueueHint, RecipientResult, RemoteReply, ReversePath,
+    UnixTime,
 };
 use cassmail_store::directory::Credentials;
 use cassmail_store::queue::{Attempt, Queue};
@@ -227,7 +228,7 @@ pub(super) fn delivery(id: MessageId, places: Vec<impl Into<Place>>) -> Delivery
                 folder: account.inbox(),
                 recipient: None,
                 uidl: None,
-                attributes: Attributes::of_new_mail(),
+                attributes: attributes_at_commit(account, id),
             }),
             Place::Queue(_) => parts += 1,
         }
@@ -238,6 +239,20 @@ pub(super) fn delivery(id: MessageId, places: Vec<impl Into<Place>>) -> Delivery
         surrogate_size: None,
         remote: (parts > 0).then(|| Box::new(remote_delivery(parts))),
         owners,
+    }
+}
+
+/// A third of all owners get a message with a flag, a keyword and a date.
+pub(super) fn attributes_at_commit(account: AccountId, id: MessageId) -> Attributes {
+    let hash = xxhash_rust::xxh3::xxh3_64(&[account.to_key(), id.to_key()].concat());
+    if !hash.is_multiple_of(3) {
+        return Attributes::of_new_mail();
+    }
+    Attributes {
+        flags: Flags::from_names(["\\Seen", "Uploaded"]).expect("flags"),
+        date: Some(InternalDate {
+            seconds: hash.cast_signed(),
+        }),
     }
 }
 

@@ -1,16 +1,19 @@
 //! Thousands of simulated histories: deliveries to mailboxes and to the queue (large ones
-//! interleaved), removals, attempts to send, changes of accounts, cleaning, full disks, failures
-//! and power losses, also during recovery. Deterministic from their seeds.
+//! interleaved), removals, refreshes of folders, changes of flags, attempts to send, changes of
+//! accounts, cleaning, full disks, failures and power losses, also during recovery. Deterministic
+//! from their seeds.
 //!
 //! *Every acknowledged message is there, complete, once; every removed message and every completed
 //! queue entry is gone. Otherwise only messages with an indeterminate outcome are visible, and
-//! those for all of their owners or for none.*
+//! those for all of their owners or for none. Acknowledged flags stay. A UID that was shown never
+//! changes and never names another message, and UIDNEXT never falls.*
 //!
 //! `CASSMAIL_HISTORIES` sets their number; `CASSMAIL_HISTORY` runs just the one with this seed.
 
 mod cleaning;
 mod erasure;
 mod history;
+mod imap_clients;
 mod ledger;
 mod listings;
 mod machine;
