@@ -19,6 +19,7 @@ mod queue;
 mod room;
 mod salvage;
 mod test_store;
+mod uid_validity;
 mod zeros;
 
 use std::fs;

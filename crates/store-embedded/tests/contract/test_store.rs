@@ -9,10 +9,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{
-    AccountId, Address, Attributes, Delivery, IdMinter, MessageId, NodeId, Owner, Random,
-    ReversePath, UnixTime,
+    AccountId, Address, Attributes, Delivery, FlagChange, Flags, FolderView, IdMinter, MessageId,
+    NodeId, Owner, Random, ReversePath, UnixTime,
 };
 use cassmail_store::directory::Credentials;
+use cassmail_store::folders::MailFolders as _;
 use cassmail_store::{
     Accounts as _, BodyReader, Maildrops, NewAccount, Store as _, StoreResult, Timeout,
 };
@@ -134,6 +135,21 @@ impl TestStore {
             let body = self.read(account, mail.id).await.expect("the body");
             assert!(body == mail.body, "{} is another body", mail.id);
         }
+    }
+
+    /// The view that an IMAP session gets which logs in at this time.
+    pub(crate) async fn view(&self, account: AccountId, now: UnixTime) -> FolderView {
+        self.store.begin_uids(now).await.expect("an epoch");
+        let inbox = self.store.open_folder(account.inbox()).await;
+        FolderView::clone(&inbox.expect("an open folder").latest())
+    }
+
+    pub(crate) async fn add_flags(&self, account: AccountId, ids: Vec<MessageId>, names: &str) {
+        let change = FlagChange::Add(Flags::from_names(names.split(' ')).expect("flags"));
+        let changing = self
+            .store
+            .change_flags(account.inbox(), ids, change, STORE_TIMEOUT);
+        changing.await.expect("changed flags");
     }
 
     pub(crate) async fn check(&self) -> CheckReport {
