@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId, UnixTime};
+use cassmail_mail::{AccountId, IdMinter, MessageId, NodeId, Owner, UnixTime};
+use cassmail_store::folders::MailFolders as _;
 use cassmail_store::{Accounts as _, Maildrops as _, Store as _};
 use cassmail_store_embedded::Embedded;
 
 use crate::child::{ChildProcess, say};
+use crate::killed_sessions::{NOW, ToldToSessions, attributes_at_commit, read_new_mail};
 use crate::options;
 use crate::test_store::{STORE_TIMEOUT, TestStore, address, new_account, noise, owner, submit};
 
@@ -17,7 +19,7 @@ const ROUNDS: u32 = 10;
 /// Number of tasks that deliver at the same time.
 const WRITERS: u64 = 8;
 
-/// Delivers and removes mail; prints each step before and after it.
+/// Delivers, flags and removes mail; prints each step before and after it.
 pub(crate) fn deliver_until_killed(folder: &Path) {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .build()
@@ -26,6 +28,7 @@ pub(crate) fn deliver_until_killed(folder: &Path) {
         let store = Embedded::open(&options(folder)).expect("opening");
         let account = store.create_account(new_account("alice")).await;
         let account = account.expect("the account");
+        store.begin_uids(NOW).await.expect("an epoch");
         let old = store.list(account.inbox()).await.expect("a listing");
         let old: Vec<_> = old.into_iter().map(|entry| entry.id).collect();
         // Ids must be new in each process.
@@ -39,9 +42,12 @@ pub(crate) fn deliver_until_killed(folder: &Path) {
     });
 }
 
-/// Delivers mails of all sizes; after every second one, removes an older one.
+/// Delivers mails of all sizes; after every second one, removes an older one. Three of four are
+/// read by IMAP.
 async fn deliver(store: &Embedded, account: AccountId, node: u64, mut there: Vec<MessageId>) {
     let minter = IdMinter::new(NodeId::from_random(node));
+    let inbox = store.open_folder(account.inbox()).await;
+    let inbox = inbox.expect("an open folder");
     for n in 0_u64.. {
         let octets = match n % 16 {
             0 => 300_000,
@@ -51,9 +57,16 @@ async fn deliver(store: &Embedded, account: AccountId, node: u64, mut there: Vec
         let id = minter.mint(UnixTime::from_micros(1_700_000_000_000_000 + n));
         say(&format!("delivering {id} {octets} {n}"));
         let body = noise(octets, n);
-        let done = submit(store, id, &body, vec![owner(account)]).await;
+        let owner = Owner {
+            attributes: attributes_at_commit(id),
+            ..owner(account)
+        };
+        let done = submit(store, id, &body, vec![owner]).await;
         done.expect("a receipt");
         say(&format!("delivered {id}"));
+        if n % 4 != 3 {
+            read_new_mail(store, &*inbox, account, id).await;
+        }
         if n % 2 == 0
             && let Some(old) = there.pop()
         {
@@ -76,6 +89,7 @@ struct PrintedSteps {
     delivered: BTreeSet<MessageId>,
     removing: BTreeSet<MessageId>,
     removed: BTreeSet<MessageId>,
+    imap: ToldToSessions,
 }
 
 impl PrintedSteps {
@@ -96,11 +110,14 @@ impl PrintedSteps {
             "delivered" => drop(self.delivered.insert(id)),
             "removing" => drop(self.removing.insert(id)),
             "removed" => drop(self.removed.insert(id)),
-            other => panic!("{other}?"),
+            _ => {
+                let numbers = words.map(|word| word.parse().expect("a number"));
+                self.imap.note(verb, id, &numbers.collect::<Vec<_>>());
+            }
         }
     }
 
-    async fn assert_true(&self, test: &TestStore) {
+    async fn assert_true(&mut self, test: &TestStore) {
         test.assert_sound().await;
         let account = AccountId::of(&address("alice"), 1);
         let listed = test.ids(account).await;
@@ -117,6 +134,10 @@ impl PrintedSteps {
             let body = test.read(account, id).await.expect("the body");
             assert!(body == noise(octets, seed), "{id} is another body");
         }
+
+        let view = test.view(account, NOW).await;
+        assert_eq!(view.messages().len(), set.len());
+        self.imap.assert_true(&view);
     }
 }
 
@@ -144,4 +165,5 @@ async fn all_acknowledged_mail_exists_after_kill_9() {
         }
     }
     assert!(!printed.removed.is_empty());
+    assert!(!printed.imap.flagged.is_empty());
 }

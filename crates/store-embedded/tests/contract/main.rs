@@ -13,6 +13,7 @@ mod folder;
 mod format_backup;
 mod index;
 mod kill;
+mod killed_sessions;
 mod large;
 mod locking;
 mod queue;
