@@ -9,8 +9,10 @@ use crate::OpenError;
 use crate::disk::{Disk as _, FolderDisk};
 use crate::folder::Folder;
 use crate::format::Format;
-use crate::index::{FjallIndex, Index as _, IndexError};
+use crate::index::{FjallIndex, Index as _, IndexError, Snapshot, Space, go_on_while};
+use crate::maildrop_row::MaildropRow;
 use crate::recovery::store_of;
+use crate::rows::{decode_trashed, meta};
 use crate::salvage::store_of_segments;
 use crate::segment::StoreId;
 
@@ -37,7 +39,7 @@ pub fn diagnose(folder: &Path) -> Result<Diagnosis, OpenError> {
         Err(OpenError::BadFormat(_)) => None,
         format => format?,
     };
-    let Some(found) = store_of_index(&folder)? else {
+    let Some(found) = read_index(&folder, readable_store)? else {
         return Ok(Diagnosis::IndexLost);
     };
     Ok(match format {
@@ -54,14 +56,52 @@ pub fn diagnose(folder: &Path) -> Result<Diagnosis, OpenError> {
 pub fn restore_format(folder: &Path) -> Result<(), OpenError> {
     let folder = Folder::new(folder);
     let _lock = folder.lock()?;
-    let store = store_of_index(&folder)?;
-    let store = store.ok_or_else(|| OpenError::IndexLost(folder.path().to_owned()))?;
-    // The number is lost, too, and the index may have rows of any format.
-    folder.write_format(store, Format::NEWEST)
+
+    let found = read_index(&folder, |snapshot| {
+        Some((readable_store(snapshot)?, safe_format(snapshot)))
+    })?;
+    let (store, format) = found.ok_or_else(|| OpenError::IndexLost(folder.path().to_owned()))?;
+    folder.write_format(store, format)
 }
 
-/// None if the index is lost.
-fn store_of_index(folder: &Folder) -> Result<Option<StoreId>, OpenError> {
+/// The format for a store whose number is lost. The index does not tell whether bodies have zstd or
+/// keys, so it is at least that of encryption.
+fn safe_format(snapshot: &dyn Snapshot) -> Format {
+    match needs_imap_format(snapshot) {
+        Ok(false) => Format::Encryption,
+        // What cannot be read may have any format.
+        Ok(true) | Err(_) => Format::Encryption.with(Format::IMAP),
+    }
+}
+
+/// Whether the index has an epoch of UIDs, or a row that is not in the format from before IMAP. An
+/// import can store flags without an epoch.
+fn needs_imap_format(snapshot: &dyn Snapshot) -> Result<bool, IndexError> {
+    let mut is_needed = snapshot.get(Space::Meta, meta::UID_EPOCH)?.is_some();
+
+    for space in [Space::Maildrop, Space::Trash] {
+        snapshot.scan(space, &[], None, &mut |_, value| {
+            let row = match space {
+                Space::Trash => decode_trashed(value).map(|(_, row)| row),
+                _ => MaildropRow::decode(value),
+            };
+            is_needed |= row.is_none_or(|row| row.has_imap_fields());
+            go_on_while(!is_needed)
+        })?;
+    }
+    Ok(is_needed)
+}
+
+/// The store that an index belongs to; none if that cannot be read.
+fn readable_store(snapshot: &dyn Snapshot) -> Option<StoreId> {
+    store_of(snapshot).unwrap_or(None)
+}
+
+/// Opens the index for `read`. None if the index is lost.
+fn read_index<T>(
+    folder: &Folder,
+    read: impl FnOnce(&dyn Snapshot) -> Option<T>,
+) -> Result<Option<T>, OpenError> {
     if !FjallIndex::is_at(&folder.index()) {
         return Ok(None);
     }
@@ -72,9 +112,9 @@ fn store_of_index(folder: &Folder) -> Result<Option<StoreId>, OpenError> {
         }
         Err(_) => return Ok(None),
     };
-    let store = store_of(&*index.snapshot());
+    let found = read(&*index.snapshot());
     Box::new(index).close();
-    Ok(store.unwrap_or(None))
+    Ok(found)
 }
 
 /// Whether the machine is the reason that the index cannot be opened; the index itself may be OK.

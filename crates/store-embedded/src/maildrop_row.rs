@@ -41,13 +41,18 @@ impl MaildropRow {
         put_text(&mut value, &optional(self.recipient.as_ref()));
 
         let surrogate_size = self.surrogate_size.map(SurrogateSize::octets);
-        if self.uid.is_some() || self.attributes != Attributes::of_new_mail() {
+        if self.has_imap_fields() {
             put_varint(&mut value, surrogate_size.unwrap_or(0));
             self.encode_imap_fields(&mut value);
         } else if let Some(size) = surrogate_size {
             put_varint(&mut value, size);
         }
         value
+    }
+
+    /// Whether the row needs format 6.
+    pub(crate) fn has_imap_fields(&self) -> bool {
+        self.uid.is_some() || self.attributes != Attributes::of_new_mail()
     }
 
     fn encode_imap_fields(&self, value: &mut Vec<u8>) {

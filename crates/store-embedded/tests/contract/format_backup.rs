@@ -12,7 +12,7 @@ use crate::test_store::{TestStore, owner};
 
 const DAY: u64 = 24 * 60 * 60 * 1_000_000;
 
-fn backup_in(folder: &Path) -> PathBuf {
+pub(crate) fn backup_in(folder: &Path) -> PathBuf {
     folder.join(format!("backup/before-{}", env!("CARGO_PKG_VERSION")))
 }
 

@@ -11,6 +11,7 @@ mod encryption;
 mod erasure;
 mod folder;
 mod format_backup;
+mod imap_format;
 mod index;
 mod kill;
 mod killed_sessions;
