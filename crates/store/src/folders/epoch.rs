@@ -11,6 +11,9 @@ const ORIGIN: u64 = 1_767_225_600;
 /// some clients need. That is 34 years of seconds.
 const RANGE: u64 = 1 << 30;
 
+/// Maximum number of seconds by which an epoch follows one that is ahead of the clock.
+const MAX_STEP: u64 = 10_000;
+
 /// The time during which the UIDs of a store are valid.
 ///
 /// The ID of an account is a hash of its address. Without the epoch, a reinstalled server or a
@@ -26,9 +29,16 @@ impl UidEpoch {
         // microsecond.
         let next_second = now.as_micros().div_ceil(1_000_000);
         let seconds = next_second.checked_sub(ORIGIN).unwrap_or(now.as_micros());
+        let epoch = Self(within_range(seconds));
 
-        let earliest = previous.map_or(0, |previous| previous.0.saturating_add(1));
-        Self(within_range(seconds).max(earliest))
+        match previous.filter(|&previous| previous >= epoch) {
+            // The clock is behind. Two restores of one backup must not take the same step.
+            Some(previous) => {
+                let step = within_range(now.as_micros() % MAX_STEP) + 1;
+                Self(previous.0.saturating_add(step))
+            }
+            None => epoch,
+        }
     }
 
     /// The second of the epoch. Clients must not learn of it earlier: a store that replaces this
@@ -84,7 +94,10 @@ mod tests {
     #[test]
     fn a_wrong_clock_repeats_no_epoch() {
         let previous = UidEpoch(5000);
-        assert!(UidEpoch::beginning(NOW, Some(previous)) > previous);
+        let restored =
+            |micros| UidEpoch::beginning(NOW.after(Duration::from_micros(micros)), Some(previous));
+        assert!(restored(0) > previous);
+        assert_ne!(restored(0), restored(7));
 
         let after_boot = |micros| UidEpoch::beginning(UnixTime::from_micros(micros), None);
         assert_ne!(after_boot(20_000_001), after_boot(20_000_002));
