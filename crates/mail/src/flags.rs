@@ -170,12 +170,14 @@ impl fmt::Display for Flags {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let system = SystemFlag::ALL.into_iter().filter(|&flag| self.has(flag));
         let mut separator = "";
-        for name in system.map(|flag| flag.name()).chain(self.keywords()) {
-            f.write_str(separator)?;
-            f.write_str(name)?;
+        for flag in system {
+            write!(f, "{separator}{}", flag.name())?;
             separator = " ";
         }
-        Ok(())
+        match &self.keywords {
+            Some(keywords) => write!(f, "{separator}{keywords}"),
+            None => Ok(()),
+        }
     }
 }
 
