@@ -135,6 +135,7 @@ enum Event {
     PeerClosed,
     DeadlineOver,
     Revoked,
+    Changed,
     StateChange(StateChange),
 }
 
@@ -228,6 +229,10 @@ where
             Event::Revoked => {
                 self.tick();
                 self.session.revoke();
+            }
+            Event::Changed => {
+                self.tick();
+                self.session.changed();
             }
             Event::StateChange(StateChange::Stage(ShutdownStage::Leaving)) => {
                 return Err(CloseReason::Stopped);
@@ -450,6 +455,9 @@ where
         }
         if until.is_some_and(|until| self.timer.poll(cx, until).is_ready()) {
             return Poll::Ready(Event::DeadlineOver);
+        }
+        if self.handler.poll_changed(cx).is_ready() {
+            return Poll::Ready(Event::Changed);
         }
         self.state_receiver.poll(cx).map(Event::StateChange)
     }

@@ -35,6 +35,12 @@ pub trait Handler: Send {
         Poll::Pending
     }
 
+    /// Ready, once, when the session should get [`ProtocolSession::changed`]. Polled only while the
+    /// session waits for its peer.
+    fn poll_changed(&mut self, _cx: &mut Context<'_>) -> Poll<()> {
+        Poll::Pending
+    }
+
     /// Records an event for the log.
     fn note(&mut self, note: <Self::Session as ProtocolSession>::Note);
 

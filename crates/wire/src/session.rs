@@ -66,6 +66,9 @@ pub trait ProtocolSession {
         self.stop();
     }
 
+    /// Something that the peer waits for may have happened, such as new mail in its folder.
+    fn changed(&mut self) {}
+
     /// The load of the process has changed: wait less long for the peer, or as long as usual again.
     /// Called between other inputs.
     fn load_changed(&mut self, _load: Load) {}
