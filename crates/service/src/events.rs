@@ -1,8 +1,9 @@
-//! Reports what happens in SMTP and POP3 sessions. Each event is counted, logged and recorded in
-//! the message trace here, and nowhere else. Mail to other servers has its own events, in
-//! `events.rs` of the crate `outbound`.
+//! Reports what happens in sessions. Each event is counted, logged and recorded in the message
+//! trace here, and nowhere else. Mail to other servers has its own events, in `events.rs` of the
+//! crate `outbound`, and so has what only IMAP does, in the crate `imap-service`.
 
 mod flow;
+mod shared;
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -41,7 +42,7 @@ pub(crate) enum Event<'a> {
     TooManySessions(Option<&'a Address>),
     /// A message or a recipient is above a rate limit; the refusal is another event.
     RateExceeded(Limit),
-    /// The user is that of a POP3 session.
+    /// The user is that of a session that fetches mail.
     StoreFailed(Option<&'a Address>, &'a StoreError),
     /// A message is durable.
     MessageStored {
@@ -66,14 +67,14 @@ pub(crate) enum Event<'a> {
     SmtpClosed(&'a cassmail_smtp::server::Session, CloseReason),
     /// A message was sent to its owner completely.
     MessageRetrieved(&'a LoggedIn, MessageId, u64),
-    /// QUIT removed messages; after an error, that is not certain.
+    /// Their owner has removed messages; after an error, that is not certain.
     MessagesRemoved(&'a LoggedIn, &'a [MessageId], Result<(), &'a StoreError>),
     Pop3Refused(cassmail_pop3::Note, Option<&'a Address>),
     Pop3Closed(&'a cassmail_pop3::Session, CloseReason, Option<&'a Address>),
 }
 
 /// Reports the events of all sessions of a protocol.
-pub(crate) struct Events {
+pub struct Events {
     pub(crate) protocol: Protocol,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) metrics: Arc<Metrics>,
@@ -341,7 +342,13 @@ impl Events {
         ids: &[MessageId],
         result: Result<(), &StoreError>,
     ) {
-        self.metrics.pop3_removed(Outcome::of(&result), ids.len());
+        let outcome = Outcome::of(&result);
+        match self.protocol {
+            Protocol::Pop3 => self.metrics.pop3_removed(outcome, ids.len()),
+            Protocol::Imap => self.metrics.imap_removed(outcome, ids.len()),
+            Protocol::Smtp => {}
+        }
+
         if let Err(error) = result {
             self.log_fault(peer, Some(&user.address), error);
         } else if let Some(recorder) = &self.recorder {
@@ -352,18 +359,13 @@ impl Events {
 
     fn pop3_refused(&self, peer: &Peer, note: &cassmail_pop3::Note, user: Option<&Address>) {
         let reason = note.reject_reason();
-        let is_fault = [RejectReason::Fault, RejectReason::Indeterminate].contains(&reason);
-        self.metrics.refusal(self.protocol, !is_fault);
-
         let client = peer.address.ip();
         tracing::info!(
             event = name::POP3_REFUSED, session.id = %peer.session,
             client.address = %client, user = %or_empty(user), refusal = %note
         );
 
-        self.record(peer, || {
-            refused_by_pop3("POP3", None, user, reason, note.to_string())
-        });
+        self.count_and_trace_refusal(peer, user, reason, note);
     }
 
     fn pop3_closed(
@@ -477,7 +479,7 @@ fn path_in(about: &str) -> Option<Address> {
     inner.parse().ok()
 }
 
-fn refused_by_pop3(
+fn refused_for_mailbox(
     command: &str,
     about: Option<&str>,
     user: Option<&Address>,
@@ -515,7 +517,7 @@ fn refused_login(user: &str, failure: &LoginFailure) -> EventKind {
             "internal error, see the log".to_owned(),
         ),
     };
-    refused_by_pop3("LOGIN", Some(user), None, reason, text)
+    refused_for_mailbox("LOGIN", Some(user), None, reason, text)
 }
 
 /// The name from a login attempt, shortened and without control characters.

@@ -1,7 +1,8 @@
 //! Decides about mail: who may log in, who receives a message, and what administrators may change.
 //!
 //! [`Services`] composes everything, and [`BackgroundTasks`] run next to the sessions. Two handlers
-//! answer the questions of the protocol sessions: [`SmtpHandler`] and [`Pop3Handler`].
+//! answer the questions of the protocol sessions: [`SmtpHandler`] and [`Pop3Handler`]. That of IMAP
+//! is in `cassmail-imap-service`, and reaches mail through [`MailboxAccess`].
 //!
 //! | question | file |
 //! |---|---|
@@ -13,7 +14,7 @@
 //! | where do notices to administrators go? | `notices.rs` |
 //! | what becomes of mail from `sendmail`? | `pickup/` |
 //! | where is mail removed? | `mailbox/listing.rs` |
-//! | which messages does POP3 leave out? | `pop3/unreadable.rs` |
+//! | which messages does POP3 leave out? | `mailbox/unreadable.rs` |
 //! | who gets a surrogate? | `surrogate.rs` |
 //! | where does a session log in? | `login/session_login.rs` |
 //! | which password hashes are accepted? | `login/password/schemes.rs`, `login/upgrades.rs` |
@@ -65,6 +66,7 @@ mod user_page;
 pub use administration::{Administration, AdministrationError};
 pub use background_tasks::BackgroundTasks;
 pub use downtime::Downtime;
+pub use events::Events;
 pub use import::{
     BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
     Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
@@ -86,7 +88,12 @@ pub use login::password::{
 };
 pub use login::salt::SaltSecret;
 pub use login::throttle::ThrottleOptions;
-pub use login::{LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup, login_services};
+pub use login::{
+    LoggedIn, LoginFailure, LoginOptions, Logins, NameLookup, SessionLogin, login_services,
+};
+pub use mailbox::{
+    MailboxAccess, MailboxSession, MailboxUnavailable, OwnerQuota, OwnerRemoval, UnreadableReport,
+};
 pub use notices::{NoticeMailer, NoticeRoute, NoticeRoutes};
 pub use old_server::{
     FetchHandler, FetchedMail, OldMailboxes, OldServerError, OldServerSession, OldServers,
@@ -94,7 +101,7 @@ pub use old_server::{
 pub use pickup::{Pickup, PickupOptions};
 pub use policy::quota::{
     FullForLong, Fullness, QuotaLimits, QuotaOptions, QuotaUsage, Quotas, RecountMode,
-    RecountReport, recount,
+    RecountReport, Reservation, recount,
 };
 pub use policy::rate_limits::RateOptions;
 pub use policy::retention::{
@@ -102,8 +109,9 @@ pub use policy::retention::{
     RetentionLimits, RetentionMode, RetentionOptions, RetentionRule, RetentionWorker, Today,
     TrustedClock,
 };
+pub use policy::session_count::SessionGuard;
 pub use policy::trash::MAX_TRASH_DAYS;
-pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service, UnreadableReport};
+pub use pop3::{MaildropLock, Pop3Handler, Pop3Options, Pop3Service};
 pub use relays::{LocalUser, Proxies, RelayClient, RelayClientError, RelayNetwork};
 pub use services::{ServiceOptions, Services};
 pub use smtp::{HeaderEnd, Letter, SmtpHandler, SmtpOptions, SmtpService};

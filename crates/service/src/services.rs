@@ -29,6 +29,7 @@ use crate::login::LoginOptions;
 use crate::login::password::{PasswordError, PasswordOptions, ScramOptions};
 use crate::login::salt::SaltSecret;
 use crate::login::throttle::ThrottleOptions;
+use crate::mailbox::MailboxAccess;
 use crate::notices::NoticeMailer;
 use crate::old_server::OldMailboxes;
 use crate::policy::quota::{FullForLong, QuotaLimits, QuotaOptions, Quotas};
@@ -89,6 +90,8 @@ pub struct Services {
     pub notices: NoticeMailer,
     /// Lets users fetch mail.
     pub pop3: Arc<Pop3Service>,
+    /// Lets the handlers of IMAP reach mailboxes.
+    pub imap: Arc<MailboxAccess>,
     /// Changes domains, accounts and aliases.
     pub administration: Administration,
     /// Imports mailboxes of other servers.
@@ -144,6 +147,7 @@ impl Services {
             signer: mail.signer,
             dns_check: mail.dns_check,
             pop3: mail.pop3,
+            imap: mail.imap,
             administration,
             importer,
             old_mailboxes: mail.old_mailboxes,

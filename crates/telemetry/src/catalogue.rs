@@ -42,7 +42,7 @@ macro_rules! catalogue {
             pub receiving: Flow,
             /// The last messages for other servers, for the status.
             pub sending: Flow,
-            /// The last POP3 sessions of users, for the status.
+            /// The last POP3 and IMAP sessions of users, for the status.
             pub fetching: Flow,
             /// The last acceptance, and the refusals since, for the status.
             pub intake: Intake,
@@ -177,6 +177,14 @@ catalogue! {
     pop3_removed_total: PerLabel<Outcome, Counter> = "cassmail_pop3_removed_total",
         "Messages that QUIT should remove, and whether it is certain.",
         "Do clients empty their mailboxes?";
+    imap_fetched_total: Counter = "cassmail_imap_fetched_total",
+        "Messages of which IMAP has begun to send text.", "Is mail read?";
+    imap_appended_total: PerLabel<Outcome, Counter> = "cassmail_imap_appended_total",
+        "Messages that clients have uploaded by APPEND, and whether they were stored.",
+        "Can clients save mail?";
+    imap_removed_total: PerLabel<Outcome, Counter> = "cassmail_imap_removed_total",
+        "Messages that EXPUNGE or CLOSE should remove, and whether it is certain.",
+        "Can clients delete mail?";
     retention_removed_total: PerLabel<Outcome, Counter> = "cassmail_retention_removed_total",
         "Messages that retention should remove, and whether it is certain.", "Is old mail removed?";
     retention_last_pass_seconds: Gauge = "cassmail_retention_last_pass_seconds",
@@ -434,6 +442,12 @@ impl Metrics {
     pub fn pop3_removed(&self, outcome: Outcome, count: usize) {
         let count = u64::try_from(count).unwrap_or(u64::MAX);
         self.pop3_removed_total.of(outcome).inc_by(count);
+    }
+
+    /// EXPUNGE or CLOSE had to remove this many messages.
+    pub fn imap_removed(&self, outcome: Outcome, count: usize) {
+        let count = u64::try_from(count).unwrap_or(u64::MAX);
+        self.imap_removed_total.of(outcome).inc_by(count);
     }
 
     /// Retention had to remove this many messages.

@@ -57,6 +57,8 @@ events! {
     PICKUP_IGNORED = "pickup.ignored";
     /// One line per POP3 session, at its end.
     POP3_SESSION_CLOSED = "pop3.session.closed";
+    /// One line per IMAP session, at its end.
+    IMAP_SESSION_CLOSED = "imap.session.closed";
     /// Another server has accepted a message.
     OUTBOUND_SENT = "outbound.sent";
     /// An attempt to send a message failed for now; it will be tried again.
@@ -107,6 +109,8 @@ events! {
     TRACE_FAILED = "trace.failed";
     /// One line per refusal of POP3.
     POP3_REFUSED = "pop3.refused";
+    /// One line per refusal of IMAP; of its invalid commands, only the first ones of a session.
+    IMAP_REFUSED = "imap.refused";
     /// A login failed; only the log has the reason.
     LOGIN_REFUSED = "login.refused";
     /// The keys of the token issuer were reloaded.

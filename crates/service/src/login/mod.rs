@@ -52,7 +52,7 @@ use oauth::OAuthTokens;
 use open_logins::{LoginBasis, OpenLogin, OpenLogins};
 use password::{PasswordError, Passwords, WaitingClient, is_ambiguous_match};
 pub(crate) use password_cache::PasswordCache;
-pub(crate) use session_login::SessionLogin;
+pub use session_login::SessionLogin;
 use throttle::{
     AttemptOutcome, LoginThrottle, ThrottleKey, ThrottleOptions, Throttled, ThrottledName,
 };

@@ -18,7 +18,7 @@ use super::{LoggedIn, Logins, NameLookup};
 use crate::events::{Event, Events};
 
 /// The login of one session, from before its first attempt to the end of the session.
-pub(crate) struct SessionLogin {
+pub struct SessionLogin {
     logins: Arc<Logins>,
     events: Arc<Events>,
     service: LoginService,
@@ -39,8 +39,8 @@ impl SessionLogin {
         }
     }
 
-    /// Begins a SCRAM exchange for a user of this name; [`Self::log_in`] takes its proof.
-    pub(crate) async fn start_scram(
+    /// Begins a SCRAM exchange for a user of this name; the login that follows takes its proof.
+    pub async fn start_scram(
         &mut self,
         peer: &Peer,
         name: &str,
@@ -79,7 +79,7 @@ impl SessionLogin {
     }
 
     /// Implements [`Handler::poll_revoked`](cassmail_wire::Handler::poll_revoked).
-    pub(crate) fn poll_revoked(&self, cx: &Context<'_>) -> Poll<()> {
+    pub fn poll_revoked(&self, cx: &Context<'_>) -> Poll<()> {
         self.open_login
             .as_ref()
             .map_or(Poll::Pending, |login| login.poll_revoked(cx))

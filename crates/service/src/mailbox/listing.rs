@@ -108,6 +108,31 @@ impl Mailboxes {
         Ok(self.count(account, inbox, limits, basis, entries))
     }
 
+    /// Removes messages that a session knows from a view of its own. There is no count from which
+    /// to subtract them, so the quota counts again before it refuses mail.
+    pub(crate) async fn remove_known(
+        &self,
+        account: AccountId,
+        mut entries: Vec<MaildropEntry>,
+        removal: Removal<'_>,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        entries.sort_unstable_by_key(|entry| entry.id);
+        let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
+        let mut listing = Listing {
+            mailboxes: self.clone(),
+            account,
+            folder: account.inbox(),
+            imports: ListedImports::of(account, &entries),
+            sizes: None,
+            entries,
+        };
+
+        let removed = listing.remove(&ids, removal, timeout).await;
+        self.quotas.distrust(account);
+        removed
+    }
+
     /// Gives the entries to the quota as the count of the mailbox, and makes them a listing.
     fn count(
         &self,

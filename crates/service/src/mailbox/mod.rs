@@ -5,11 +5,23 @@
 //! | what are the steps of a removal? | `listing.rs` |
 //! | what keeps an import from bringing removed mail back? | `removed_imports.rs` |
 //! | what happens between the login of an owner and their first listing? | `session.rs` |
+//! | how does a protocol in another crate reach mail? | `access.rs` |
+//! | is there room for a message that its owner stores? | `owner_quota.rs` |
+//! | which messages cannot be read? | `unreadable.rs` |
 
+mod access;
 mod listing;
+mod owner_quota;
 mod removed_imports;
 mod session;
+mod unreadable;
+mod unreadable_table;
 
+pub use access::MailboxAccess;
 pub(crate) use listing::{Listing, LoginReads, Mailboxes, Removal, list_backup, remove_unaccepted};
+pub use owner_quota::OwnerQuota;
 pub(crate) use removed_imports::import_digest;
-pub(crate) use session::{MailboxParts, MailboxSession, MailboxUnavailable};
+pub(crate) use session::MailboxParts;
+pub use session::{MailboxSession, MailboxUnavailable, OwnerRemoval};
+pub(crate) use unreadable::UnreadableMail;
+pub use unreadable::UnreadableReport;

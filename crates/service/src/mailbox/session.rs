@@ -1,17 +1,22 @@
 //! The mailbox of a user who has logged in to fetch mail, whatever the protocol.
 //!
 //! A handler calls [`MailboxSession::log_in`], then [`MailboxSession::wait_until_open`], then
-//! [`MailboxSession::list`]. After that it can read and remove the listed messages.
+//! [`MailboxSession::list`]. After that it can read and remove the listed messages. IMAP has its
+//! own view of a folder instead of the listing.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{Clock, FolderKey, MessageId, Moment, Removed, Secret};
-use cassmail_store::{BodyReader, ListingPin, MailboxView, StoreError, StoreResult, Timeout};
+use cassmail_directory::Receiver;
+use cassmail_mail::{Clock, FolderKey, MaildropEntry, MessageId, Moment, Removed, Secret};
+use cassmail_store::{
+    BodyReader, ErrorKind, ListingPin, MailboxView, StoreError, StoreResult, Timeout,
+};
+use cassmail_telemetry::event;
 use cassmail_wire::Peer;
 use cassmail_wire::sasl::{LoginAttempt, LoginRefusal, LoginSuccess, Proof};
 
-use super::{Listing, LoginReads, Mailboxes, Removal};
+use super::{Listing, LoginReads, Mailboxes, OwnerQuota, Removal, UnreadableMail};
 use crate::events::{Event, Events};
 use crate::login::{LoggedIn, SessionLogin};
 use crate::old_server::OldMailboxes;
@@ -39,12 +44,13 @@ pub(crate) struct MailboxParts {
     pub(crate) trash: Arc<TrashPolicy>,
     pub(crate) policies: Arc<AccountPolicies>,
     pub(crate) old_mailboxes: Arc<OldMailboxes>,
+    pub(crate) unreadable: Arc<UnreadableMail>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) events: Arc<Events>,
 }
 
 /// The access of one session to the mailbox of its user.
-pub(crate) struct MailboxSession {
+pub struct MailboxSession {
     parts: Arc<MailboxParts>,
     user: LoggedIn,
     /// The mail folder whose messages the session reads.
@@ -59,7 +65,16 @@ pub(crate) struct MailboxSession {
 /// The client has to try again later: the store has failed, which is reported already, or an import
 /// has not ended.
 #[derive(Debug)]
-pub(crate) struct MailboxUnavailable;
+pub struct MailboxUnavailable;
+
+/// Why the owner of a mailbox removes messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OwnerRemoval {
+    /// They are deleted: the trash keeps them, if it is on, and the message trace records it.
+    Deletion,
+    /// The mailbox has other copies of them, as after a move.
+    Duplicate,
+}
 
 impl MailboxSession {
     /// Logs the owner of a mailbox in.
@@ -90,12 +105,12 @@ impl MailboxSession {
     }
 
     /// The owner of the mailbox.
-    pub(crate) fn user(&self) -> &LoggedIn {
+    pub fn user(&self) -> &LoggedIn {
         &self.user
     }
 
     /// Fetches the mail that an old server has for the user, and waits for the end of an import.
-    pub(crate) async fn wait_until_open(&mut self, peer: &Peer) -> Result<(), MailboxUnavailable> {
+    pub async fn wait_until_open(&mut self, peer: &Peer) -> Result<(), MailboxUnavailable> {
         if let Some(password) = self.password.take() {
             self.parts.old_mailboxes.fetch(&self.user, password).await;
         }
@@ -122,8 +137,63 @@ impl MailboxSession {
             .map_err(|error| self.store_failed(peer, &error))
     }
 
+    /// Removes the imported messages that have come back after their owner had removed them.
+    pub async fn remove_returned_imports(&mut self, peer: &Peer) -> Result<(), MailboxUnavailable> {
+        self.list(peer).await.map(drop)
+    }
+
+    /// The mail folder whose messages the session reads.
+    pub fn inbox(&self) -> FolderKey {
+        self.inbox
+    }
+
+    /// The quota as it is now: a session may last for days. `Missing` if the account is gone.
+    pub async fn quota(&self) -> StoreResult<OwnerQuota> {
+        let Mailboxes { store, quotas } = &self.parts.mailboxes;
+        let missing = || StoreError::new(ErrorKind::Missing, "read the quota");
+        let (profile, _) = store.account(self.user.id).await?.ok_or_else(missing)?;
+
+        let domain = profile.address.domain();
+        let quota = self.parts.policies.quota_in(domain, profile.quota).await?;
+        Ok(OwnerQuota {
+            quotas: Arc::clone(quotas),
+            receiver: Receiver::new(self.user.id, quota),
+        })
+    }
+
+    /// Whether the last read of a message has found it damaged or without its key.
+    pub fn is_unreadable(&self, id: MessageId) -> bool {
+        self.parts.unreadable.contains(self.user.id, id)
+    }
+
+    /// Notes that a message was read to its end.
+    pub fn note_complete_read(&self, id: MessageId) {
+        self.parts.unreadable.note_success(self.user.id, id);
+    }
+
+    /// Notes a failed read, and returns whether the message is damaged or lacks its key. That is
+    /// reported only the first time: clients ask again whenever they connect.
+    pub fn note_failed_read(&self, peer: &Peer, id: MessageId, error: &StoreError) -> bool {
+        let was_known = self.is_unreadable(id);
+        let is_unreadable = self.parts.unreadable.note_failure(self.user.id, id, error);
+        if was_known && is_unreadable {
+            return true;
+        }
+
+        self.store_failed(peer, error);
+        if is_unreadable {
+            tracing::warn!(
+                event = event::SERVICE_ADVICE,
+                user = %self.user.address,
+                message.id = %id,
+                "message cannot be read, IMAP refuses it until it is restored or its key is back"
+            );
+        }
+        is_unreadable
+    }
+
     /// Opens a message as it is stored.
-    pub(crate) async fn open_body(&self, id: MessageId) -> StoreResult<Box<dyn BodyReader>> {
+    pub async fn open_body(&self, id: MessageId) -> StoreResult<Box<dyn BodyReader>> {
         self.parts.mailboxes.store.open(self.inbox, id).await
     }
 
@@ -146,11 +216,45 @@ impl MailboxSession {
         ids: &[MessageId],
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        let removal = Removal::ToTrash {
+        listing.remove(ids, self.removal_to_trash(), timeout).await
+    }
+
+    /// Removes messages that the session knows without a listing, and reports the result.
+    pub async fn remove_known(
+        &self,
+        peer: &Peer,
+        entries: Vec<MaildropEntry>,
+        why: OwnerRemoval,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
+        let removal = match why {
+            OwnerRemoval::Deletion => self.removal_to_trash(),
+            OwnerRemoval::Duplicate => Removal::Permanent,
+        };
+        let mailboxes = &self.parts.mailboxes;
+        let removed = mailboxes
+            .remove_known(self.user.id, entries, removal, timeout)
+            .await;
+
+        match (why, removed.as_ref().map(|_| ())) {
+            (OwnerRemoval::Deletion, result) => {
+                let event = Event::MessagesRemoved(&self.user, &ids, result);
+                self.parts.events.emit(peer, event);
+            }
+            (OwnerRemoval::Duplicate, Err(error)) => {
+                self.store_failed(peer, error);
+            }
+            (OwnerRemoval::Duplicate, Ok(())) => {}
+        }
+        removed
+    }
+
+    fn removal_to_trash(&self) -> Removal<'_> {
+        Removal::ToTrash {
             trash: &self.parts.trash,
             domain: self.user.address.domain(),
-        };
-        listing.remove(ids, removal, timeout).await
+        }
     }
 
     /// Waits until the mailbox is no longer imported from another server: an incomplete list would

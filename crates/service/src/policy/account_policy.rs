@@ -4,6 +4,7 @@
 use std::num::NonZeroU32;
 
 use cassmail_directory::Directory;
+use cassmail_mail::Domain;
 use cassmail_store::StoreError;
 use cassmail_store::directory::Quota;
 
@@ -33,8 +34,13 @@ impl AccountPolicies {
 
     /// The account's own quota, completed by that of its domain.
     pub(crate) async fn quota_of(&self, user: &LoggedIn) -> Result<Quota, StoreError> {
-        let domain = self.directory.cached_domain(user.address.domain()).await?;
+        self.quota_in(user.address.domain(), user.quota).await
+    }
+
+    /// The quota of an account in a domain, completed by that of the domain.
+    pub(crate) async fn quota_in(&self, domain: &Domain, own: Quota) -> Result<Quota, StoreError> {
+        let domain = self.directory.cached_domain(domain).await?;
         let of_domain = domain.map(|entry| entry.quota).unwrap_or_default();
-        Ok(user.quota.over(of_domain))
+        Ok(own.over(of_domain))
     }
 }

@@ -16,7 +16,7 @@ pub(crate) struct SessionCounter(Mutex<HashMap<AccountId, usize>>);
 
 /// One session of an account, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct SessionGuard {
+pub struct SessionGuard {
     session_counter: Arc<SessionCounter>,
     account: AccountId,
 }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use cassmail_outbound::{DnsCheck, Forwarder, MailSigner, Outbound};
+use cassmail_store::directory::LoginService;
 use cassmail_telemetry::Protocol;
 
 use super::shared::SharedParts;
@@ -12,14 +13,14 @@ use crate::import::Importer;
 use crate::login::login_delay::LoginDelay;
 use crate::login::password::PasswordError;
 use crate::login::{LoginParts, Logins};
-use crate::mailbox::{MailboxParts, Mailboxes};
+use crate::mailbox::{MailboxAccess, MailboxParts, Mailboxes, UnreadableMail};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::rate_limits::RateLimits;
-use crate::pop3::{Pop3Options, Pop3Service, UnreadableMail};
+use crate::pop3::{Pop3Options, Pop3Service};
 use crate::smtp::{SmtpOptions, SmtpService};
 
-/// SMTP, POP3 and their logins, and sending to other servers.
+/// SMTP, POP3, IMAP and their logins, and sending to other servers.
 pub(super) struct MailServices {
     pub(super) old_mailboxes: Arc<OldMailboxes>,
     pub(super) logins: Arc<Logins>,
@@ -28,6 +29,7 @@ pub(super) struct MailServices {
     pub(super) outbound: Option<Arc<Outbound>>,
     pub(super) dns_check: Option<Arc<DnsCheck>>,
     pub(super) pop3: Arc<Pop3Service>,
+    pub(super) imap: Arc<MailboxAccess>,
 }
 
 impl MailServices {
@@ -77,7 +79,33 @@ impl MailServices {
             .map(|setup| DnsCheck::new(smtp.outbound_context(), setup, outbound.as_deref()))
             .map(Arc::new);
 
-        let pop3 = pop3_service(shared, logins.clone(), old_mailboxes.clone(), &options.pop3);
+        let policies = Arc::new(AccountPolicies::new(
+            options.pop3.retention.clone(),
+            shared.directory.clone(),
+        ));
+        let unreadable = Arc::new(UnreadableMail::new(
+            shared.store.clone(),
+            shared.clock.clone(),
+        ));
+        let mailbox_parts = |protocol| {
+            Arc::new(MailboxParts {
+                mailboxes: Mailboxes::new(shared.store.clone(), shared.quotas.clone()),
+                trash: shared.trash.clone(),
+                policies: policies.clone(),
+                old_mailboxes: old_mailboxes.clone(),
+                unreadable: unreadable.clone(),
+                clock: shared.clock.clone(),
+                events: events(shared, protocol),
+            })
+        };
+        let pop3 = pop3_service(mailbox_parts(Protocol::Pop3), logins.clone(), &options.pop3);
+        let imap = Arc::new(MailboxAccess {
+            service: LoginService::Imap,
+            logins: logins.clone(),
+            parts: mailbox_parts(Protocol::Imap),
+            session_counter: shared.imap_sessions.clone(),
+            minter: shared.ids.clone(),
+        });
 
         Ok(Self {
             old_mailboxes,
@@ -87,6 +115,7 @@ impl MailServices {
             outbound,
             dns_check,
             pop3,
+            imap,
         })
     }
 }
@@ -122,39 +151,21 @@ fn smtp_service(
 }
 
 fn pop3_service(
-    shared: &SharedParts,
+    parts: Arc<MailboxParts>,
     logins: Arc<Logins>,
-    old_mailboxes: Arc<OldMailboxes>,
     options: &Pop3Options,
 ) -> Arc<Pop3Service> {
-    let events = events(shared, Protocol::Pop3);
-    let policies = Arc::new(AccountPolicies::new(
-        options.retention.clone(),
-        shared.directory.clone(),
-    ));
-    let mailbox_parts = Arc::new(MailboxParts {
-        mailboxes: Mailboxes::new(shared.store.clone(), shared.quotas.clone()),
-        trash: shared.trash.clone(),
-        policies: policies.clone(),
-        old_mailboxes: old_mailboxes.clone(),
-        clock: shared.clock.clone(),
-        events: events.clone(),
-    });
-
     Arc::new(Pop3Service {
-        events,
+        events: parts.events.clone(),
         logins,
-        mailbox_parts,
-        clock: shared.clock.clone(),
+        clock: parts.clock.clone(),
         login_delay: options.login_delay.map(LoginDelay::new),
-        policies,
-        old_mailboxes,
+        policies: parts.policies.clone(),
+        old_mailboxes: parts.old_mailboxes.clone(),
         session_counter: Arc::default(),
         options: options.clone(),
-        unreadable: Arc::new(UnreadableMail::new(
-            shared.store.clone(),
-            shared.clock.clone(),
-        )),
+        unreadable: parts.unreadable.clone(),
+        mailbox_parts: parts,
     })
 }
 

@@ -17,8 +17,9 @@ use crate::administration::administrators::AdminLogins;
 use crate::administration::administrators::admin_login::id_of_administrator;
 use crate::login::throttle::{ThrottleKey, Throttled};
 use crate::login::{Logins, login_services};
+use crate::mailbox::UnreadableReport;
 use crate::policy::session_count::SessionCounter;
-use crate::pop3::{Pop3Service, UnreadableReport};
+use crate::pop3::Pop3Service;
 use crate::smtp::SmtpService;
 
 /// Shows the live status and unblocks throttled logins.

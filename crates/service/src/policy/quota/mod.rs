@@ -96,7 +96,7 @@ pub struct Quotas {
 }
 
 /// The room that is reserved for messages while they are being stored.
-pub(crate) struct Reservation {
+pub struct Reservation {
     quotas: Arc<Quotas>,
     messages: Vec<(AccountId, Usage)>,
 }
@@ -261,12 +261,17 @@ impl Quotas {
         outcome: Outcome,
     ) {
         if outcome == Outcome::Failed {
-            self.known(listed_sizes.account, UsageEstimate::invalidate);
+            self.distrust(listed_sizes.account);
             return;
         }
         listed_sizes.remove(ids);
         let (basis, rest) = (listed_sizes.basis, listed_sizes.usage());
         self.known(listed_sizes.account, |it| it.count_rest(basis, rest));
+    }
+
+    /// Has a mailbox counted again before mail is refused, if its usage is an estimate.
+    pub(crate) fn distrust(&self, account: AccountId) {
+        self.known(account, UsageEstimate::invalidate);
     }
 
     /// The usage of a mailbox for a list of accounts; that of a large one may be an estimate.
@@ -439,7 +444,7 @@ impl Quotas {
 
 impl Reservation {
     /// Takes the store's answer: messages that may have been stored count.
-    pub(crate) fn settle<T>(mut self, stored: &StoreResult<T>) {
+    pub fn settle<T>(mut self, stored: &StoreResult<T>) {
         let may_be_there = match stored {
             Ok(_) => true,
             Err(error) => error.kind() == ErrorKind::Indeterminate,

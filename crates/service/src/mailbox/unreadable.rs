@@ -1,5 +1,6 @@
-//! Leaves messages out of POP3 listings that are damaged or lack their key, since many mail
-//! programs fetch no newer mail after an error.
+//! Remembers the messages that are damaged or lack their key. POP3 leaves them out of its listings,
+//! since many mail programs fetch no newer mail after an error. IMAP lists them, but refuses them
+//! before it has sent any of their text.
 //!
 //! A node knows such a message from a failed read, and only in memory. The store and all other
 //! listings keep it. It is listed again as soon as the node has its key, or can read it at a login.
@@ -72,7 +73,7 @@ impl UnreadableMail {
 
     /// Remembers a message if the error says that it is damaged or lacks its key, and returns
     /// whether it does.
-    pub(super) fn note_failure(
+    pub(crate) fn note_failure(
         &self,
         account: AccountId,
         id: MessageId,
@@ -86,18 +87,18 @@ impl UnreadableMail {
     }
 
     /// Forgets a message that was read to its end.
-    pub(super) fn note_success(&self, account: AccountId, id: MessageId) {
+    pub(crate) fn note_success(&self, account: AccountId, id: MessageId) {
         self.table.lock().remove(account, id);
     }
 
     /// Whether the last read of a message has found it damaged or without its key.
-    pub(super) fn contains(&self, account: AccountId, id: MessageId) -> bool {
+    pub(crate) fn contains(&self, account: AccountId, id: MessageId) -> bool {
         self.table.lock().cause(account, id).is_some()
     }
 
     /// Reads the first piece of the other messages of a mailbox, so that a lost key or file costs
     /// its owner one poll, and not one for each message.
-    pub(super) async fn search(&self, account: AccountId, failed: MessageId) {
+    pub(crate) async fn search(&self, account: AccountId, failed: MessageId) {
         let inbox = account.inbox();
         let search = async {
             let Ok(mut entries) = self.store.list(inbox).await else {
@@ -125,7 +126,7 @@ impl UnreadableMail {
 
     /// Takes the messages that are still unreadable out of a whole listing. A mailbox without any
     /// costs no read.
-    pub(super) async fn leave_out(
+    pub(crate) async fn leave_out(
         self: &Arc<Self>,
         account: AccountId,
         entries: &mut Vec<MaildropEntry>,

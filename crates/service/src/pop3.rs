@@ -7,9 +7,6 @@
 //! Only QUIT removes: the session asks [`Question::Remove`] after QUIT and never otherwise, and
 //! makes the +OK from the store's receipt.
 
-mod unreadable;
-mod unreadable_table;
-
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -26,12 +23,10 @@ use cassmail_telemetry::event;
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
 use cassmail_wire::{CloseReason, Handler, Peer};
 
-pub(crate) use self::unreadable::UnreadableMail;
-pub use self::unreadable::UnreadableReport;
 use crate::events::{Event, Events};
 use crate::login::login_delay::LoginDelay;
 use crate::login::{LoggedIn, Logins, SessionLogin};
-use crate::mailbox::{Listing, MailboxParts, MailboxSession, MailboxUnavailable};
+use crate::mailbox::{Listing, MailboxParts, MailboxSession, MailboxUnavailable, UnreadableMail};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::retention::RetentionOptions;
