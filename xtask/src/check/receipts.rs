@@ -41,10 +41,11 @@ const PROOFS: [Proof; 3] = [
 ];
 
 /// Tests; fuzzing is one.
-const TESTS: [&str; 4] = [
+const TESTS: [&str; 5] = [
     "tools/store-contract/src/",
     "crates/smtp/tests/",
     "crates/pop3/tests/",
+    "crates/imap/tests/",
     "tools/fuzz/src/targets/",
 ];
 

@@ -1,0 +1,104 @@
+//! Changes flags and removes messages. Each change has three steps, under the lock of its account:
+//!
+//! 1. **Refresh** the view: another session may have changed the flags.
+//! 2. **Change** the store, which returns when that is durable.
+//! 3. **Refresh** again, so that the session announces its own change.
+
+use cassmail_imap::{FolderLimit, Refusal};
+use cassmail_mail::{
+    FlagChange, FolderMessage, FolderView, MAX_KEYWORDS, MessageId, Removed, SystemFlag, Uid,
+};
+use cassmail_service::OwnerRemoval;
+
+use super::{Mailbox, messages_of, refusal_for};
+use crate::limits;
+
+impl Mailbox {
+    /// Returns the messages as they were before the change.
+    pub(crate) async fn change_flags(
+        &self,
+        uids: &[Uid],
+        change: FlagChange,
+    ) -> Result<Vec<FolderMessage>, Refusal> {
+        let _turn = self.locks.change.lock().await;
+        let view = self.refresh().await?;
+        let messages = messages_of(&view, uids);
+        let changed = changed_messages(&view, &messages, &change)?;
+        drop(view);
+        if changed.is_empty() {
+            return Ok(messages);
+        }
+
+        let folders = self.service.folders();
+        let stored = folders.change_flags(
+            self.session.inbox(),
+            changed,
+            change,
+            self.service.timeout(),
+        );
+        stored.await.map_err(|error| self.refusal(&error))?;
+
+        self.refresh_after_change().await?;
+        Ok(messages)
+    }
+
+    /// Removes those of the messages that have the flag `\Deleted`.
+    pub(crate) async fn expunge(&self, uids: &[Uid]) -> Result<Option<Removed>, Refusal> {
+        let _turn = self.locks.change.lock().await;
+        let mut messages = messages_of(&*self.refresh().await?, uids);
+        messages.retain(|message| message.attributes.flags.has(SystemFlag::Deleted));
+
+        self.remove(messages, OwnerRemoval::Deletion).await
+    }
+
+    /// Takes the last two steps of a removal. There is no receipt if there are no messages.
+    pub(super) async fn remove(
+        &self,
+        messages: Vec<FolderMessage>,
+        why: OwnerRemoval,
+    ) -> Result<Option<Removed>, Refusal> {
+        if messages.is_empty() {
+            return Ok(None);
+        }
+
+        let entries = messages.into_iter().map(|message| message.entry).collect();
+        let removed = self
+            .session
+            .remove_known(&self.peer, entries, why, self.service.timeout());
+        let receipt = removed.await.map_err(|error| refusal_for(&error))?;
+
+        self.refresh_after_change().await?;
+        Ok(Some(receipt))
+    }
+}
+
+/// The messages to which a change makes a difference, if it stays within the limits.
+fn changed_messages(
+    view: &FolderView,
+    messages: &[FolderMessage],
+    change: &FlagChange,
+) -> Result<Vec<MessageId>, Refusal> {
+    if let FlagChange::Add(flags) | FlagChange::Replace(flags) = change {
+        limits::check_new_keywords(view, flags)?;
+    }
+
+    let mut changed = Vec::new();
+    let mut growth = 0;
+    for message in messages {
+        let before = &message.attributes.flags;
+        let after = change.apply(before);
+        if after.keywords().count() > MAX_KEYWORDS.max(before.keywords().count()) {
+            return Err(Refusal::Limit(FolderLimit::KeywordsOfMessage(MAX_KEYWORDS)));
+        }
+        if after != *before {
+            growth += after
+                .keyword_text()
+                .len()
+                .saturating_sub(before.keyword_text().len());
+            changed.push(message.entry.id);
+        }
+    }
+
+    limits::check_keywords_size(view, growth)?;
+    Ok(changed)
+}

@@ -1,0 +1,176 @@
+//! Reads a message from any offset, although a store reads it only from its beginning.
+//!
+//! Damage may show only in the middle of a literal, which ends the connection. The message is then
+//! remembered, and the next time it is read once in advance, so that it fails before any text.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use bytes::Bytes;
+use cassmail_imap::ReadRefusal;
+use cassmail_mail::{MaildropEntry, MessageId, Uid};
+use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
+
+use super::{Mailbox, UserSession};
+
+/// Bytes that a cursor keeps of what it has read, so that a small message is read once, however
+/// many of its sections are fetched.
+const WINDOW_SIZE: u64 = 256 * 1024;
+
+/// After a piece of this size, other sessions run. The store may have had it in memory.
+const LARGE_PIECE_SIZE: usize = 16 * 1024;
+
+/// Reads a message piece by piece, and fails if it is shorter than it is listed.
+pub(super) struct MessageReader {
+    id: MessageId,
+    body: Box<dyn BodyReader>,
+    /// The bytes that are still to be read.
+    rest: Range<u64>,
+}
+
+impl MessageReader {
+    pub(super) async fn open(
+        mailbox: &Mailbox,
+        entry: &MaildropEntry,
+    ) -> Result<Self, ReadRefusal> {
+        let body = mailbox.session.open_body(entry.id).await;
+        Ok(Self {
+            id: entry.id,
+            body: body.map_err(|error| mailbox.read_failed(entry.id, &error))?,
+            rest: 0..entry.size,
+        })
+    }
+
+    /// The next piece; none at the end.
+    pub(super) async fn next(&mut self, mailbox: &Mailbox) -> Result<Option<Bytes>, ReadRefusal> {
+        if self.rest.is_empty() {
+            return Ok(None);
+        }
+
+        let piece = self.read_piece().await;
+        let piece = piece.map_err(|error| mailbox.read_failed(self.id, &error))?;
+        if self.rest.is_empty() {
+            mailbox.session.note_complete_read(self.id);
+        }
+        if piece.len() >= LARGE_PIECE_SIZE {
+            tokio::task::yield_now().await;
+        }
+        Ok(Some(piece))
+    }
+
+    async fn read_piece(&mut self) -> StoreResult<Bytes> {
+        let piece = self.body.next().await?;
+        let end = piece
+            .as_ref()
+            .map(|piece| self.rest.start + piece.len() as u64);
+        let Some((piece, end)) = piece.zip(end).filter(|&(_, end)| end <= self.rest.end) else {
+            let cause = "the message does not have the size that is listed";
+            return Err(StoreError::caused(
+                ErrorKind::Corrupt,
+                "read a message",
+                cause,
+            ));
+        };
+
+        self.rest.start = end;
+        Ok(piece)
+    }
+}
+
+/// An open message, with the pieces that were read last.
+pub(super) struct MessageCursor {
+    uid: Uid,
+    reader: MessageReader,
+    /// The pieces with their offsets.
+    window: VecDeque<(u64, Bytes)>,
+}
+
+impl MessageCursor {
+    pub(super) fn buffered(&self) -> usize {
+        self.window.iter().map(|(_, piece)| piece.len()).sum()
+    }
+
+    fn can_reach(&self, uid: Uid, offset: u64) -> bool {
+        self.uid == uid
+            && self
+                .window
+                .front()
+                .is_none_or(|&(start, _)| start <= offset)
+    }
+
+    async fn read(&mut self, mailbox: &Mailbox, offset: u64) -> Result<Bytes, ReadRefusal> {
+        while self.reader.rest.start <= offset {
+            let start = self.reader.rest.start;
+            let piece = self.reader.next(mailbox).await?;
+            self.window
+                .push_back((start, piece.ok_or(ReadRefusal::TryLater)?));
+
+            let is_old = |(earlier, _): &mut (u64, Bytes)| start - *earlier > WINDOW_SIZE;
+            while self.window.pop_front_if(is_old).is_some() {}
+        }
+
+        let found = self.window.iter().rfind(|&&(start, _)| start <= offset);
+        let (start, piece) = found.ok_or(ReadRefusal::TryLater)?;
+        let skipped = usize::try_from(offset - start).map_err(|_| ReadRefusal::TryLater)?;
+        Ok(piece.slice(skipped..))
+    }
+}
+
+impl UserSession {
+    /// Reads the first piece of a range, or all of it if the message has failed before.
+    pub(crate) async fn open_message(
+        &mut self,
+        uid: Uid,
+        range: Range<u64>,
+    ) -> Result<(), ReadRefusal> {
+        let message = self.mailbox.message(uid).ok_or(ReadRefusal::Gone)?;
+        if self.mailbox.session.is_unreadable(message.entry.id) {
+            self.read(uid, range.end.saturating_sub(1)).await?;
+        }
+
+        self.read(uid, range.start).await?;
+        self.mailbox.events().fetched();
+        Ok(())
+    }
+
+    /// Returns at least one byte of a message, from an offset on.
+    pub(crate) async fn read(&mut self, uid: Uid, offset: u64) -> Result<Bytes, ReadRefusal> {
+        let cursor = self
+            .cursor
+            .take()
+            .filter(|cursor| cursor.can_reach(uid, offset));
+        let mut cursor = match cursor {
+            Some(cursor) => cursor,
+            None => {
+                // A session may read thousands of small messages without ever waiting.
+                tokio::task::coop::consume_budget().await;
+                let message = self.mailbox.message(uid).ok_or(ReadRefusal::Gone)?;
+                MessageCursor {
+                    uid,
+                    reader: MessageReader::open(&self.mailbox, &message.entry).await?,
+                    window: VecDeque::new(),
+                }
+            }
+        };
+
+        let piece = cursor.read(&self.mailbox, offset).await?;
+        self.cursor = Some(cursor);
+        Ok(piece)
+    }
+
+    pub(crate) fn close_message(&mut self) {
+        self.cursor = None;
+    }
+}
+
+impl Mailbox {
+    fn read_failed(&self, id: MessageId, error: &StoreError) -> ReadRefusal {
+        if error.kind() == ErrorKind::Missing {
+            ReadRefusal::Gone
+        } else if self.session.note_failed_read(&self.peer, id, error) {
+            ReadRefusal::Unreadable
+        } else {
+            ReadRefusal::TryLater
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! What all IMAP sessions of a process share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cassmail_service::{MailboxAccess, Services};
+use cassmail_store::folders::MailFolders;
+use cassmail_store::{StoreResult, Timeout};
+use cassmail_wire::Peer;
+use tokio::sync::{OnceCell, Semaphore};
+
+use crate::account_locks::LockTable;
+use crate::handler::ImapHandler;
+
+/// Maximum number of searches that read messages at once. The others wait for their turn.
+const MAX_CONCURRENT_SEARCHES: usize = 4;
+
+/// A new epoch of UIDs begins with the next full second, unless the clock is wrong.
+const MAX_EPOCH_WAIT: Duration = Duration::from_secs(1);
+
+/// Options of the IMAP service.
+#[derive(Debug, Clone)]
+pub struct ImapOptions {
+    /// Sessions that an account may have at once on this node.
+    pub sessions_per_account: usize,
+    /// How long a client waits for the answer to a change.
+    pub reply_timeout: Duration,
+}
+
+/// Creates the handlers of IMAP sessions.
+pub struct ImapService {
+    pub(crate) access: Arc<MailboxAccess>,
+    pub(crate) options: ImapOptions,
+    pub(crate) locks: LockTable,
+    pub(crate) search_slots: Semaphore,
+    /// Set once the store gives UIDs.
+    prepared: OnceCell<()>,
+}
+
+impl ImapService {
+    /// The service over the store of `services`; none if that store cannot serve IMAP.
+    pub fn new(services: &Services, options: ImapOptions) -> Option<Arc<Self>> {
+        services.imap.store().folders()?;
+        Some(Arc::new(Self {
+            access: Arc::clone(&services.imap),
+            options,
+            locks: LockTable::default(),
+            search_slots: Semaphore::new(MAX_CONCURRENT_SEARCHES),
+            prepared: OnceCell::new(),
+        }))
+    }
+
+    /// A handler for one connection.
+    pub fn handler(self: &Arc<Self>, peer: Peer) -> ImapHandler {
+        ImapHandler::new(Arc::clone(self), peer)
+    }
+
+    /// Whether SCRAM can be offered. It shows no password, which is needed as long as a domain has
+    /// an old server.
+    pub fn can_offer_scram(&self) -> bool {
+        self.access.can_offer_scram()
+    }
+
+    pub(crate) fn folders(&self) -> &dyn MailFolders {
+        let folders = self.access.store().folders();
+        folders.expect("the service exists only for a store with folders")
+    }
+
+    pub(crate) fn timeout(&self) -> Timeout {
+        Timeout(self.options.reply_timeout)
+    }
+
+    /// Prepares the store at the first login, and not at the start: until then, the former version
+    /// can be installed again.
+    pub(crate) async fn prepare_store(&self) -> StoreResult<()> {
+        let prepare = || async {
+            let clock = self.access.clock();
+            let epoch = self.folders().begin_uids(clock.wall()).await?;
+
+            let wait = epoch.begins_at().since(clock.wall());
+            if !wait.is_zero() {
+                clock.sleep(wait.min(MAX_EPOCH_WAIT)).await;
+            }
+            Ok(())
+        };
+        self.prepared.get_or_try_init(prepare).await.copied()
+    }
+}

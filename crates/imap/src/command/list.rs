@@ -1,0 +1,82 @@
+//! The arguments of LIST and LSUB (RFC 3501 6.3.8, RFC 5258 3, RFC 6154 2).
+
+use super::CommandError;
+use super::parser::{Parsed, Parser, is_astring_char};
+
+/// Which folders are listed, and what is said of them.
+#[derive(Debug, Default)]
+pub(crate) struct ListRequest {
+    /// Stands before each pattern.
+    pub(crate) reference: Vec<u8>,
+    pub(crate) patterns: Vec<Vec<u8>>,
+    /// Whether only folders with a special use are listed.
+    pub(crate) selects_special_use: bool,
+    /// Whether subscribed folders get the attribute `\Subscribed`.
+    pub(crate) returns_subscribed: bool,
+}
+
+impl Parser<'_> {
+    pub(super) fn list_request(&mut self) -> Parsed<ListRequest> {
+        let mut request = ListRequest::default();
+        if self.space()?.peek() == Some(b'(') {
+            self.selection_options(&mut request)?;
+            self.space()?;
+        }
+
+        request.reference = self.astring()?;
+        request.patterns = match self.space()?.peek() {
+            Some(b'(') => self.list(Self::pattern)?,
+            _ => vec![self.pattern()?],
+        };
+
+        if self.skip(b' ') && self.skip_word("RETURN") {
+            self.space()?.return_options(&mut request)?;
+        }
+        Ok(request)
+    }
+
+    pub(super) fn lsub_request(&mut self) -> Parsed<ListRequest> {
+        Ok(ListRequest {
+            reference: self.space()?.astring()?,
+            patterns: vec![self.space()?.pattern()?],
+            ..ListRequest::default()
+        })
+    }
+
+    fn pattern(&mut self) -> Parsed<Vec<u8>> {
+        self.string_or(|byte| is_astring_char(byte) || byte == b'%' || byte == b'*')
+    }
+
+    fn selection_options(&mut self, request: &mut ListRequest) -> Parsed<()> {
+        const OPTION: &str = "SUBSCRIBED, REMOTE, RECURSIVEMATCH or SPECIAL-USE";
+        let mut is_recursive = false;
+        for option in self.list(|parser| parser.word(OPTION))? {
+            match option.as_str() {
+                "SUBSCRIBED" => request.returns_subscribed = true,
+                "SPECIAL-USE" => request.selects_special_use = true,
+                "RECURSIVEMATCH" => is_recursive = true,
+                "REMOTE" => {}
+                _ => return Err(CommandError::Expected(OPTION)),
+            }
+        }
+
+        // RFC 5258 3.1: it modifies another option.
+        if is_recursive && !request.returns_subscribed {
+            return Err(CommandError::Expected("SUBSCRIBED with RECURSIVEMATCH"));
+        }
+        Ok(())
+    }
+
+    fn return_options(&mut self, request: &mut ListRequest) -> Parsed<()> {
+        const OPTION: &str = "SUBSCRIBED, CHILDREN or SPECIAL-USE";
+        for option in self.list(|parser| parser.word(OPTION))? {
+            match option.as_str() {
+                "SUBSCRIBED" => request.returns_subscribed = true,
+                // These attributes are always sent.
+                "CHILDREN" | "SPECIAL-USE" => {}
+                _ => return Err(CommandError::Expected(OPTION)),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,115 @@
+//! The tagged response that ends a command (RFC 3501 7.1), with the codes of RFC 5530 3.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use cassmail_mail::FlagError;
+
+use crate::command::CommandError;
+use crate::question::Refusal;
+
+/// The result of a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Status {
+    Ok,
+    No,
+    Bad,
+}
+
+/// A tagged response without its tag.
+#[derive(Debug)]
+pub(crate) struct Completion {
+    pub(crate) status: Status,
+    code: Option<Cow<'static, str>>,
+    text: Cow<'static, str>,
+}
+
+impl Completion {
+    pub(crate) fn ok(text: &'static str) -> Self {
+        Self::new(Status::Ok, text)
+    }
+
+    pub(crate) fn no(code: &'static str, text: impl Into<Cow<'static, str>>) -> Self {
+        Self::new(Status::No, text).with_code(code)
+    }
+
+    pub(crate) fn bad(text: &'static str) -> Self {
+        Self::new(Status::Bad, text)
+    }
+
+    pub(crate) fn with_code(self, code: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            code: Some(code.into()),
+            ..self
+        }
+    }
+
+    /// Without `[TRYCREATE]`, also for APPEND and COPY: CREATE would fail (RFC 3501 6.3.11).
+    pub(crate) fn no_such_folder() -> Self {
+        Self::no(
+            "NONEXISTENT",
+            "no such folder; this server has only the INBOX",
+        )
+    }
+
+    pub(crate) fn read_only() -> Self {
+        Self::no("CANNOT", "the folder was opened read-only, by EXAMINE")
+    }
+
+    fn new(status: Status, text: impl Into<Cow<'static, str>>) -> Self {
+        Self {
+            status,
+            code: None,
+            text: text.into(),
+        }
+    }
+}
+
+impl From<CommandError> for Completion {
+    fn from(error: CommandError) -> Self {
+        let text = error.to_string();
+        match error {
+            CommandError::Charset => Self::no("BADCHARSET (US-ASCII UTF-8)", text),
+            CommandError::Flag(FlagError::KeywordTooLong | FlagError::TooManyKeywords) => {
+                Self::no("LIMIT", text)
+            }
+            // RFC 7888 5.
+            CommandError::TooLong(_) => Self::new(Status::Bad, text).with_code("TOOBIG"),
+            CommandError::TooMany(..) => Self::new(Status::Bad, text).with_code("LIMIT"),
+            _ => Self::new(Status::Bad, text),
+        }
+    }
+}
+
+impl From<Refusal> for Completion {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::TryLater => Self::no("UNAVAILABLE", "internal error, try again later"),
+            Refusal::Indeterminate => Self::no(
+                "UNAVAILABLE",
+                "internal error, the change may have been made; try again later",
+            ),
+            Refusal::AccountGone => Self::no("NONEXISTENT", "the account has been removed"),
+            Refusal::OverQuota => Self::no("OVERQUOTA", "the mailbox is full, remove some mail"),
+            Refusal::Unreadable => Self::no(
+                "CORRUPTION",
+                "a message cannot be read, ask your administrator",
+            ),
+            Refusal::Limit(limit) => Self::no("LIMIT", limit.to_string()),
+        }
+    }
+}
+
+impl fmt::Display for Completion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.status {
+            Status::Ok => "OK ",
+            Status::No => "NO ",
+            Status::Bad => "BAD ",
+        })?;
+        if let Some(code) = &self.code {
+            write!(f, "[{code}] ")?;
+        }
+        f.write_str(&self.text)
+    }
+}

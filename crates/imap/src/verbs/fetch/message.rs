@@ -1,0 +1,335 @@
+//! The FETCH response for one message whose text is needed (RFC 3501 7.4.2).
+//!
+//! 1. **Scan** the message for its structure, as far as the items need it.
+//! 2. **Open** it where its sections begin. Up to here, a failure only leaves the message out.
+//! 3. **Write** the response, each section piece by piece. A failure now closes the connection: the
+//!    size of a literal cannot be taken back.
+
+use cassmail_headers::mime::{Structure, StructureReader};
+use cassmail_mail::{FlagChange, FolderMessage, SystemFlag, Uid};
+
+use super::Fetch;
+use super::section::SectionReader;
+use crate::command::{FetchItem, FetchItems, SectionKind};
+use crate::job::{Context, Next, ask};
+use crate::question::{Answer, Question};
+use crate::response::Extensions;
+use crate::selected::number_of;
+use crate::tally::count;
+
+/// A scan for the header alone looks for its end after this many bytes.
+const HEADER_STEP: usize = 4096;
+
+/// How much of a message has to be scanned.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reading {
+    None,
+    Header,
+    Whole,
+}
+
+impl Reading {
+    pub(super) fn of(items: &FetchItems) -> Self {
+        let for_attributes = items.attributes.iter().map(|item| match item {
+            FetchItem::Uid | FetchItem::Flags | FetchItem::InternalDate | FetchItem::Size => {
+                Self::None
+            }
+            FetchItem::Envelope => Self::Header,
+            FetchItem::Body | FetchItem::BodyStructure => Self::Whole,
+        });
+        let for_sections = items.sections.iter().map(|fetch| {
+            match (fetch.section.path.is_empty(), &fetch.section.kind) {
+                (true, SectionKind::Whole) => Self::None,
+                (true, _) => Self::Header,
+                (false, _) => Self::Whole,
+            }
+        });
+        for_attributes
+            .chain(for_sections)
+            .max()
+            .unwrap_or(Self::None)
+    }
+}
+
+/// The message that was read last, with its structure: a large attachment is fetched in many parts.
+pub(crate) struct OpenMessage {
+    uid: Uid,
+    scanned: Reading,
+    structure: Option<Structure>,
+}
+
+pub(super) struct MessageFetch {
+    fetch: Box<Fetch>,
+    position: usize,
+    message: FolderMessage,
+    /// The index of the section that is written next.
+    next_section: usize,
+    /// Whether the response has an item already, so that the next one needs a space.
+    has_item: bool,
+    becomes_seen: bool,
+}
+
+impl MessageFetch {
+    pub(super) fn begin(
+        fetch: Box<Fetch>,
+        position: usize,
+        message: FolderMessage,
+        context: &mut Context<'_>,
+    ) -> Next {
+        let open = &mut context.state.open_message;
+        open.take_if(|open| open.uid != message.uid);
+        let open = open.get_or_insert_with(|| {
+            Box::new(OpenMessage {
+                uid: message.uid,
+                scanned: Reading::None,
+                structure: None,
+            })
+        });
+
+        let reading = Reading::of(&fetch.items);
+        let is_scanned = open.scanned >= reading;
+        let this = Box::new(Self {
+            becomes_seen: fetch.items.sets_seen && !message.attributes.flags.has(SystemFlag::Seen),
+            fetch,
+            position,
+            message,
+            next_section: 0,
+            has_item: false,
+        });
+        if is_scanned {
+            return this.open(context);
+        }
+        this.scan(reading, Box::new(StructureReader::new()), 0, context)
+    }
+
+    fn scan(
+        self: Box<Self>,
+        reading: Reading,
+        mut reader: Box<StructureReader>,
+        offset: u64,
+        context: &mut Context<'_>,
+    ) -> Next {
+        let uid = self.message.uid;
+        let has_enough =
+            move |reader: &StructureReader| reading == Reading::Header && reader.has_header();
+        if offset >= self.message.entry.size || has_enough(&reader) {
+            context.state.open_message = Some(Box::new(OpenMessage {
+                uid,
+                scanned: reading,
+                structure: Some(reader.finish()),
+            }));
+            return self.open(context);
+        }
+
+        ask!(
+            Question::Read(uid, offset),
+            |Answer::Piece(piece), context| {
+                let piece = match piece {
+                    Ok(piece) => piece,
+                    Err(refusal) => return self.fetch.skip(self.position, refusal, context),
+                };
+                let step = if reading == Reading::Header {
+                    HEADER_STEP
+                } else {
+                    usize::MAX
+                };
+                for bytes in piece.chunks(step) {
+                    if !has_enough(&reader) {
+                        reader.feed(bytes);
+                    }
+                }
+                self.scan(
+                    reading,
+                    reader,
+                    offset.saturating_add(piece.len() as u64),
+                    context,
+                )
+            }
+        )
+    }
+
+    fn open(self: Box<Self>, context: &mut Context<'_>) -> Next {
+        let readers = (0..self.fetch.items.sections.len())
+            .filter_map(|index| self.section_reader(index, context));
+        let sources = readers
+            .map(|reader| reader.source())
+            .filter(|source| !source.is_empty());
+        let Some(range) =
+            sources.reduce(|all, next| all.start.min(next.start)..all.end.max(next.end))
+        else {
+            return self.begin_response(context);
+        };
+
+        ask!(
+            Question::OpenMessage(self.message.uid, range),
+            |Answer::Opened(opened), context| {
+                match opened {
+                    Ok(()) => self.begin_response(context),
+                    Err(refusal) => self.fetch.skip(self.position, refusal, context),
+                }
+            }
+        )
+    }
+
+    fn section_reader(&self, index: usize, context: &Context<'_>) -> Option<SectionReader> {
+        let fetch = self.fetch.items.sections.get(index)?;
+        let open = context.state.open_message.as_ref();
+        let structure = open.and_then(|open| open.structure.as_ref());
+        Some(SectionReader::new(
+            fetch,
+            self.message.entry.size,
+            structure,
+        ))
+    }
+
+    fn begin_response(mut self: Box<Self>, context: &mut Context<'_>) -> Next {
+        let mut items = self.fetch.items.attributes.clone();
+        if self.becomes_seen {
+            let flags = &mut self.message.attributes.flags;
+            *flags = FlagChange::Add(SystemFlag::Seen.into()).apply(flags);
+            if !items.contains(&FetchItem::Flags) {
+                items.push(FetchItem::Flags);
+            }
+        }
+
+        let open = context.state.open_message.take();
+        let structure = open.as_ref().and_then(|open| open.structure.as_ref());
+        write_attributes(&items, self.position, &self.message, structure, context);
+        context.state.open_message = open;
+
+        self.has_item = !items.is_empty();
+        Next::continue_with(|context| self.begin_section(context))
+    }
+
+    fn begin_section(self: Box<Self>, context: &mut Context<'_>) -> Next {
+        match self.section_reader(self.next_section, context) {
+            Some(reader) => self.measure(reader, 0, context),
+            None => self.end_response(context),
+        }
+    }
+
+    /// Header fields are filtered twice: their size comes first, and a header can have any size.
+    fn measure(
+        self: Box<Self>,
+        mut reader: SectionReader,
+        mut size: u64,
+        context: &mut Context<'_>,
+    ) -> Next {
+        if let Some(size) = reader.known_size() {
+            return self.begin_literal(size, context);
+        }
+        let Some(offset) = reader.next_offset() else {
+            return self.begin_literal(size, context);
+        };
+
+        self.read(offset, move |this, piece, context| {
+            reader.feed(piece, |bytes| {
+                size = size.saturating_add(bytes.len() as u64);
+            });
+            this.measure(reader, size, context)
+        })
+    }
+
+    fn begin_literal(mut self: Box<Self>, size: u64, context: &mut Context<'_>) -> Next {
+        let index = self.next_section;
+        let fetch = self.fetch.items.sections.get(index);
+        let Some((fetch, reader)) = fetch.zip(self.section_reader(index, context)) else {
+            return Next::BreakOff(self.message.uid);
+        };
+
+        let separator = if self.has_item { " " } else { "" };
+        context.output.text(separator).text(&fetch.label).text(" ");
+        context.output.begin_literal(size);
+
+        self.has_item = true;
+        self.next_section = index.saturating_add(1);
+        self.send(reader)
+    }
+
+    fn send(self: Box<Self>, mut reader: SectionReader) -> Next {
+        let Some(offset) = reader.next_offset() else {
+            return Next::continue_with(|context| self.begin_section(context));
+        };
+
+        self.read(offset, move |this, piece, context| {
+            reader.feed(piece, |bytes| context.output.literal_data(bytes));
+            Next::continue_with(|_| this.send(reader))
+        })
+    }
+
+    /// Reads a piece within the response.
+    fn read(
+        self: Box<Self>,
+        offset: u64,
+        then: impl FnOnce(Box<Self>, &[u8], &mut Context<'_>) -> Next + Send + 'static,
+    ) -> Next {
+        let uid = self.message.uid;
+        ask!(
+            Question::Read(uid, offset),
+            |Answer::Piece(piece), context| match piece {
+                Ok(piece) => then(self, &piece, context),
+                Err(_) => Next::BreakOff(uid),
+            }
+        )
+    }
+
+    fn end_response(self, context: &mut Context<'_>) -> Next {
+        let mut fetch = self.fetch;
+        context.output.line(")");
+
+        count(
+            &mut context.state.tally.fetched,
+            (self.next_section > 0).into(),
+        );
+        if self.becomes_seen {
+            fetch.seen.push(self.message.uid);
+        }
+        Next::pause(|context| fetch.next_message(context))
+    }
+}
+
+/// Begins the response for a message, with the items that are not sections.
+pub(super) fn write_attributes(
+    items: &[FetchItem],
+    position: usize,
+    message: &FolderMessage,
+    structure: Option<&Structure>,
+    context: &mut Context<'_>,
+) {
+    let FolderMessage {
+        uid,
+        entry,
+        attributes,
+    } = message;
+    let output = &mut context.output;
+    if items.contains(&FetchItem::Flags) {
+        context
+            .state
+            .known
+            .note_flags(position, &attributes.flags, output);
+    }
+
+    output.text(format_args!("* {} FETCH (", number_of(position)));
+    for (index, item) in items.iter().enumerate() {
+        output.text(if index == 0 { "" } else { " " });
+        match (item, structure) {
+            (FetchItem::Uid, _) => output.text("UID ").text(uid),
+            (FetchItem::Flags, _) => output.text("FLAGS (").text(&attributes.flags).text(")"),
+            (FetchItem::InternalDate, _) => output
+                .text("INTERNALDATE ")
+                .date_time(attributes.date_of(entry.id)),
+            (FetchItem::Size, _) => output.text("RFC822.SIZE ").text(entry.size),
+            (FetchItem::Envelope, Some(structure)) => {
+                output.text("ENVELOPE ").envelope(&structure.envelope)
+            }
+            (FetchItem::Body, Some(structure)) => output
+                .text("BODY ")
+                .structure(&structure.root, Extensions::Omitted),
+            (FetchItem::BodyStructure, Some(structure)) => output
+                .text("BODYSTRUCTURE ")
+                .structure(&structure.root, Extensions::Included),
+            // The message was scanned if any of these items is asked for.
+            (FetchItem::Envelope | FetchItem::Body | FetchItem::BodyStructure, None) => output,
+        };
+    }
+}

@@ -1,0 +1,201 @@
+//! FETCH (RFC 3501 6.4.5): goes through the messages in portions. `message.rs` writes the response
+//! for one whose text is needed.
+//!
+//! A message that cannot be read gets no response, since the client would cache any stand-in. The
+//! others are served, and the command ends with NO.
+
+mod message;
+mod section;
+
+use std::collections::VecDeque;
+
+use cassmail_mail::{FlagChange, FolderMessage, FolderView, SystemFlag, Uid};
+
+pub(crate) use self::message::OpenMessage;
+use self::message::{MessageFetch, Reading};
+use super::messages::{self, LastMessage, Positions, completion_with_removals, next_portion};
+use crate::command::{Access, FetchItem, FetchItems, Numbering, SectionKind, SequenceSet};
+use crate::job::{Context, Next, ask};
+use crate::question::{Answer, Question, ReadRefusal, Refusal};
+use crate::response::Completion;
+use crate::selected::{number_of, write_flags};
+
+/// Messages that are taken from one view, and that get the flag `\Seen` together.
+const PORTION_SIZE: usize = 500;
+
+struct Fetch {
+    items: FetchItems,
+    numbering: Numbering,
+    positions: Positions,
+    /// The positions of the portion, with the messages that the folder still has.
+    portion: VecDeque<(usize, Option<FolderMessage>)>,
+    /// The messages of the portion that were sent, and have to get the flag `\Seen`.
+    seen: Vec<Uid>,
+    has_removals: bool,
+    has_unreadable: bool,
+}
+
+pub(super) fn fetch(set: SequenceSet, mut items: FetchItems, access: Access) -> Next {
+    let numbering = set.numbering;
+    if numbering == Numbering::Uids {
+        items.add(FetchItem::Uid);
+    }
+    // Thunderbird needs the UID first.
+    items.attributes.sort_by_key(|&item| item != FetchItem::Uid);
+    items.sets_seen &= access == Access::ReadWrite;
+
+    messages::begin(set, LastMessage::Newest, move |positions, view, context| {
+        let fetch = Box::new(Fetch {
+            items,
+            numbering,
+            positions,
+            portion: VecDeque::new(),
+            seen: Vec::new(),
+            has_removals: false,
+            has_unreadable: false,
+        });
+        fetch.begin_portion(view, context)
+    })
+}
+
+impl Fetch {
+    fn begin_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
+        let known = &context.state.known;
+        let message_at = |position| view.get(known.get(position)?.uid).cloned();
+        let portion = self.positions.by_ref().take(PORTION_SIZE);
+        self.portion = portion
+            .map(|position| (position, message_at(position)))
+            .collect();
+
+        self.next_message(context)
+    }
+
+    fn next_message(mut self: Box<Self>, context: &mut Context<'_>) -> Next {
+        let needs_text =
+            !self.items.sections.is_empty() || Reading::of(&self.items) > Reading::None;
+        while let Some((position, message)) = self.portion.pop_front() {
+            match message {
+                Some(message) if needs_text => {
+                    return MessageFetch::begin(self, position, message, context);
+                }
+                Some(message) => {
+                    message::write_attributes(
+                        &self.items.attributes,
+                        position,
+                        &message,
+                        None,
+                        context,
+                    );
+                    context.output.line(")");
+                }
+                None => self.answer_for_removed(position, context),
+            }
+
+            if context.output.is_full() {
+                return Next::pause(|context| self.next_message(context));
+            }
+        }
+        self.end_portion(context)
+    }
+
+    /// A removed message keeps its number until the client is told. A client that lists numbers
+    /// with their UIDs must not find a gap, so it gets what the session remembers.
+    fn answer_for_removed(&mut self, position: usize, context: &mut Context<'_>) {
+        self.has_removals = true;
+
+        let is_listing = self.numbering == Numbering::Sequence && self.items.sections.is_empty();
+        let Some(known) = context.state.known.get(position).filter(|_| is_listing) else {
+            return;
+        };
+        match (self.items.attributes.as_slice(), known.flags.to_flags()) {
+            ([FetchItem::Flags] | [FetchItem::Uid, FetchItem::Flags], Some(flags)) => {
+                write_flags(position, known.uid, &flags, &mut context.output);
+            }
+            ([FetchItem::Uid, ..], _) => {
+                let number = number_of(position);
+                let line = format_args!("* {number} FETCH (UID {})", known.uid);
+                context.output.line(line);
+            }
+            _ => {}
+        }
+    }
+
+    /// Leaves out a message that could not be read before its response began.
+    fn skip(
+        mut self: Box<Self>,
+        position: usize,
+        refusal: ReadRefusal,
+        context: &mut Context<'_>,
+    ) -> Next {
+        match refusal {
+            ReadRefusal::Gone => self.has_removals = true,
+            ReadRefusal::TryLater => return Next::refused(Refusal::TryLater),
+            ReadRefusal::Unreadable => {
+                self.has_unreadable = true;
+                // With this line, fetchmail continues with the next message.
+                let number = number_of(position);
+                let line = format_args!("* NO [CORRUPTION] message {number} cannot be read");
+                context.output.line(line);
+            }
+        }
+        Next::pause(|context| self.next_message(context))
+    }
+
+    /// Sets `\Seen` only after the text was sent, so that no failed FETCH hides new mail.
+    fn end_portion(mut self: Box<Self>, context: &mut Context<'_>) -> Next {
+        if !self.seen.is_empty() {
+            let change = FlagChange::Add(SystemFlag::Seen.into());
+            let question = Question::ChangeFlags(std::mem::take(&mut self.seen), change);
+            return ask!(
+                question,
+                |Answer::FlagsChanged(changed), context| match changed {
+                    Ok(_) => self.end_portion(context),
+                    Err(refusal) => Next::refused(refusal),
+                }
+            );
+        }
+
+        if self.positions.peek().is_some() {
+            return next_portion(|view, context| self.begin_portion(view, context));
+        }
+        self.end(context)
+    }
+
+    /// After a partial fetch the message stays open: the next command probably continues it.
+    fn end(&self, context: &mut Context<'_>) -> Next {
+        let completion = self.completion();
+        let expunges = self.numbering.into();
+
+        let is_partial = self
+            .items
+            .sections
+            .iter()
+            .any(|fetch| fetch.window.end < u64::MAX);
+        if is_partial || context.state.open_message.take().is_none() {
+            return messages::end(completion, expunges);
+        }
+        ask!(Question::CloseMessage, |Answer::Done, _| messages::end(
+            completion, expunges
+        ))
+    }
+
+    fn completion(&self) -> Completion {
+        let completion = Completion::ok("fetched");
+        if self.has_unreadable && !self.is_index_of_mutt() {
+            Refusal::Unreadable.into()
+        } else if self.has_removals {
+            completion_with_removals(completion, self.numbering)
+        } else {
+            completion
+        }
+    }
+
+    /// mutt builds its index from some header fields of all messages, by their numbers. After a NO
+    /// it closes the folder, and shows no mail at all.
+    fn is_index_of_mutt(&self) -> bool {
+        let sections = self.items.sections.as_slice();
+        self.numbering == Numbering::Sequence
+            && self.items.attributes.contains(&FetchItem::InternalDate)
+            && matches!(sections, [fetch] if matches!(fetch.section.kind, SectionKind::Fields(_)))
+    }
+}

@@ -1,0 +1,199 @@
+//! SEARCH (RFC 3501 6.4.4). Each message is first tested without its text, and read only if that
+//! leaves the result open. If the store fails, there is no result rather than a partial one.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use cassmail_headers::mime::{SearchFindings, SearchTerms};
+use cassmail_mail::{FolderMessage, FolderView};
+use jiff::civil::Date;
+
+use super::messages::{self, next_portion};
+use crate::command::{Comparison, Numbering, SearchKey, SearchRequest, utc};
+use crate::job::{Context, Next, ask, ask_for_view};
+use crate::question::{Answer, Question};
+use crate::response::Completion;
+use crate::selected::number_of;
+
+/// Messages that are tested before other sessions have their turn.
+const PORTION_SIZE: usize = 1000;
+
+/// The day of a message without a valid field Date, as in Dovecot.
+const UNKNOWN_DAY: Date = Date::constant(1970, 1, 1);
+
+struct Search {
+    numbering: Numbering,
+    key: SearchKey,
+    /// The positions in each set of the keys.
+    sets: Vec<Vec<Range<usize>>>,
+    terms: SearchTerms,
+    /// The positions that are not tested yet.
+    untested: Range<usize>,
+    /// The messages of the portion whose text decides.
+    unread: VecDeque<(usize, FolderMessage)>,
+    /// The numbers or UIDs of the messages that match.
+    found: Vec<u32>,
+}
+
+/// A message, as far as it is known.
+struct Candidate<'a> {
+    position: usize,
+    message: &'a FolderMessage,
+    text: Option<&'a SearchFindings>,
+}
+
+pub(super) fn search(request: SearchRequest) -> Next {
+    ask_for_view(Question::Refresh, move |view, context| {
+        let known = &mut context.state.known;
+        known.announce_new(view, &mut context.output);
+
+        let sets = request.sets.iter();
+        let search = Box::new(Search {
+            numbering: request.numbering,
+            sets: sets
+                .map(|set| known.positions(set, known.count()))
+                .collect(),
+            key: request.key,
+            terms: SearchTerms::new(&request.terms),
+            untested: 0..known.count(),
+            unread: VecDeque::new(),
+            found: Vec::new(),
+        });
+        search.test_portion(view, context)
+    })
+}
+
+impl Search {
+    fn test_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
+        let portion: Vec<_> = self.untested.by_ref().take(PORTION_SIZE).collect();
+        for position in portion {
+            let known = context.state.known.get(position);
+            if let Some(message) = known.and_then(|known| view.get(known.uid)) {
+                self.test(position, message, None);
+            }
+        }
+        self.read_texts(context)
+    }
+
+    fn read_texts(mut self: Box<Self>, context: &mut Context<'_>) -> Next {
+        if self.unread.is_empty() && self.untested.is_empty() {
+            self.found.sort_unstable();
+            context.output.text("* SEARCH");
+            return write_result(self.found.into_iter(), self.numbering, context);
+        }
+        if self.unread.is_empty() {
+            return next_portion(|view, context| self.test_portion(view, context));
+        }
+
+        let uids = self.unread.iter().map(|(_, message)| message.uid).collect();
+        let question = Question::SearchText(uids, self.terms.clone());
+        ask!(question, |Answer::Searched(searched), _| {
+            let findings = match searched {
+                Ok(findings) => findings,
+                Err(refusal) => return Next::refused(refusal),
+            };
+            for text in findings {
+                if let Some(((position, message), text)) = self.unread.pop_front().zip(text) {
+                    self.test(position, &message, Some(&text));
+                }
+            }
+            Next::pause(|context| self.read_texts(context))
+        })
+    }
+
+    fn test(&mut self, position: usize, message: &FolderMessage, text: Option<&SearchFindings>) {
+        let candidate = Candidate {
+            position,
+            message,
+            text,
+        };
+        match (self.evaluate(&self.key, &candidate), self.numbering) {
+            (Some(true), Numbering::Uids) => self.found.push(message.uid.get()),
+            (Some(true), Numbering::Sequence) => {
+                self.found.extend(u32::try_from(number_of(position)));
+            }
+            (Some(false), _) => {}
+            (None, _) => self.unread.push_back((position, message.clone())),
+        }
+    }
+
+    /// None if the result depends on the text, and that is not known.
+    fn evaluate(&self, key: &SearchKey, candidate: &Candidate<'_>) -> Option<bool> {
+        let FolderMessage {
+            entry, attributes, ..
+        } = candidate.message;
+
+        match key {
+            SearchKey::Constant(result) => Some(*result),
+            SearchKey::And(keys) => self.combine(keys, false, candidate),
+            SearchKey::Or(keys) => self.combine(keys.as_slice(), true, candidate),
+            SearchKey::Not(key) => self.evaluate(key, candidate).map(|result| !result),
+            SearchKey::Set(index) => {
+                let set = self.sets.get(*index);
+                Some(set.is_some_and(|set| contains(set, candidate.position)))
+            }
+            SearchKey::Flag(flag) => Some(attributes.flags.has(*flag)),
+            SearchKey::Keyword(name) => Some(attributes.flags.has_keyword(name)),
+            SearchKey::Larger(size) => Some(entry.size > *size),
+            SearchKey::Smaller(size) => Some(entry.size < *size),
+            SearchKey::Received(comparison, day) => {
+                let received = utc(attributes.date_of(entry.id)).date();
+                Some(compare(received, *comparison, *day))
+            }
+            SearchKey::Sent(comparison, day) => {
+                let sent = candidate.text?.sent.unwrap_or(UNKNOWN_DAY);
+                Some(compare(sent, *comparison, *day))
+            }
+            SearchKey::Term(index) => Some(candidate.text?.found.get(*index) == Some(&true)),
+        }
+    }
+
+    /// The result of keys of which one with the result `decisive` is enough: true for OR, false for
+    /// AND.
+    fn combine(
+        &self,
+        keys: &[SearchKey],
+        decisive: bool,
+        candidate: &Candidate<'_>,
+    ) -> Option<bool> {
+        let mut is_open = false;
+        for key in keys {
+            match self.evaluate(key, candidate) {
+                Some(result) if result == decisive => return Some(decisive),
+                Some(_) => {}
+                None => is_open = true,
+            }
+        }
+        (!is_open).then_some(!decisive)
+    }
+}
+
+fn contains(set: &[Range<usize>], position: usize) -> bool {
+    let index = set.partition_point(|range| range.end <= position);
+    set.get(index)
+        .is_some_and(|range| range.contains(&position))
+}
+
+fn compare(day: Date, comparison: Comparison, key: Date) -> bool {
+    match comparison {
+        Comparison::Before => day < key,
+        Comparison::On => day == key,
+        Comparison::Since => day >= key,
+    }
+}
+
+/// Writes the numbers of the SEARCH response, which has one line however many there are.
+fn write_result(
+    mut numbers: std::vec::IntoIter<u32>,
+    numbering: Numbering,
+    context: &mut Context<'_>,
+) -> Next {
+    while let Some(number) = numbers.next() {
+        if context.output.text(" ").text(number).is_full() {
+            return Next::continue_with(move |context| write_result(numbers, numbering, context));
+        }
+    }
+
+    context.output.end_line();
+    Next::pause(move |_| messages::end(Completion::ok("searched"), numbering.into()))
+}

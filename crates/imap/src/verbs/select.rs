@@ -1,0 +1,83 @@
+//! SELECT, EXAMINE and STATUS (RFC 3501 6.3.1, 6.3.2, 6.3.10), and UNSELECT (RFC 3691 2).
+
+use cassmail_mail::{FolderMessage, FolderView, SystemFlag};
+
+use crate::command::{Access, FolderName, StatusItem};
+use crate::job::{Context, Next, ask, ask_for_view};
+use crate::question::{Answer, Question};
+use crate::response::{Completion, Output};
+use crate::selected::{KnownMessages, number_of};
+
+/// The former selection ends, also if the new one fails.
+pub(super) fn select(name: &FolderName, access: Access, context: &mut Context<'_>) -> Next {
+    if !name.is_inbox() {
+        return unselect(Completion::no_such_folder(), context);
+    }
+
+    forget_selection(context);
+    ask_for_view(Question::Select, move |view, context| {
+        context.state.access = Some(access);
+        context.state.known = KnownMessages::select(view, access, &mut context.output);
+        describe(view, &mut context.output);
+
+        Next::Done(Completion::ok("selected").with_code(match access {
+            Access::ReadWrite => "READ-WRITE",
+            Access::ReadOnly => "READ-ONLY",
+        }))
+    })
+}
+
+/// Ends the selection, and then the command.
+pub(super) fn unselect(completion: Completion, context: &mut Context<'_>) -> Next {
+    forget_selection(context);
+    ask!(Question::Unselect, |Answer::Done, _| Next::Done(completion))
+}
+
+pub(super) fn status(name: &FolderName, items: Vec<StatusItem>) -> Next {
+    if !name.is_inbox() {
+        return Next::Done(Completion::no_such_folder());
+    }
+
+    ask_for_view(Question::Status, move |view, context| {
+        let messages = view.messages();
+        let value = |item| match item {
+            StatusItem::Messages => messages.len() as u64,
+            StatusItem::Recent => 0,
+            StatusItem::UidNext => view.uid_next().get().into(),
+            StatusItem::UidValidity => view.validity().0.get().into(),
+            StatusItem::Unseen => {
+                messages.iter().filter(|message| is_unseen(message)).count() as u64
+            }
+            StatusItem::AppendLimit => context.options.max_message_size,
+        };
+        let with_value = |&item: &StatusItem| format!("{} {}", item.name(), value(item));
+        let values = items.iter().map(with_value).collect::<Vec<_>>().join(" ");
+
+        context
+            .output
+            .line(format_args!("* STATUS INBOX ({values})"));
+        Next::ok("status sent")
+    })
+}
+
+fn forget_selection(context: &mut Context<'_>) {
+    context.state.access = None;
+    context.state.known = KnownMessages::default();
+}
+
+fn describe(view: &FolderView, output: &mut Output<'_>) {
+    output.line("* 0 RECENT");
+    if let Some(position) = view.messages().iter().position(is_unseen) {
+        let number = number_of(position);
+        output.line(format_args!("* OK [UNSEEN {number}] first unseen message"));
+    }
+
+    let validity = view.validity();
+    let uid_next = view.uid_next();
+    output.line(format_args!("* OK [UIDVALIDITY {validity}] UIDs are valid"));
+    output.line(format_args!("* OK [UIDNEXT {uid_next}] predicted next UID"));
+}
+
+fn is_unseen(message: &FolderMessage) -> bool {
+    !message.attributes.flags.has(SystemFlag::Seen)
+}
