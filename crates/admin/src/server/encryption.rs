@@ -2,7 +2,8 @@
 
 use axum::Json;
 use axum::http::StatusCode;
-use cassmail_store::encryption::{RotationError, retire_key, use_key};
+use cassmail_store::ReadScope;
+use cassmail_store::encryption::{KeyState, RotationError, retire_key, use_key};
 
 use super::{Api, ApiResult, Call, Routes, told};
 use crate::api::encryption::{
@@ -33,6 +34,8 @@ async fn choose(api: Api, call: Call<(), Json<UseKeyRequest>>) -> ApiResult<Json
     }
 
     let former_format = api.store_control.format();
+    let state = KeyState::read(&*api.monitoring.store, ReadScope::Local).await;
+    let is_first_key = key.is_some() && state.is_ok_and(|state| state.used.is_empty());
     if let Err(error) = use_key(&*api.monitoring.store, key, api.clock.wall()).await {
         return Err(refusal(&api, error).await);
     }
@@ -44,6 +47,8 @@ async fn choose(api: Api, call: Call<(), Json<UseKeyRequest>>) -> ApiResult<Json
              days, for a return to an older version"
                 .to_owned(),
         );
+    } else if is_first_key && former_format.is_some() {
+        warnings.push("earlier mail stays in clear".to_owned());
     }
     let new_mail = NewMailInfo {
         key,
