@@ -3,6 +3,8 @@
 //! Octets are in flight while they wait in memory for a slow peer or a slow store: input behind a
 //! command that is being answered, output that a peer does not read, pieces of messages in front of
 //! the store. Each connection has limits of its own; these hold for all connections together.
+//!
+//! A [`ConnectionPool`](crate::ConnectionPool) has a budget and a load of its own.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
@@ -10,20 +12,38 @@ use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use cassmail_telemetry::{Gauge, event};
 use cassmail_wire::Load;
 
+use crate::eviction::Eviction;
+use crate::pool::PoolLimits;
 use crate::shutdown::LoadSender;
 
 /// The budgets of the process. Clones are the same.
 #[derive(Debug, Clone)]
-pub struct Budget(Arc<Inner>);
+pub struct Budget {
+    inner: Arc<Inner>,
+    /// Only in the clone for one connection of a pool.
+    eviction: Option<Arc<Eviction>>,
+}
 
 #[derive(Debug)]
 struct Inner {
     connections: usize,
     octets: usize,
     open: AtomicUsize,
-    in_flight: Gauge,
+    in_flight: AtomicUsize,
+    /// Shows the octets in flight of the process and its pools together.
+    gauge: Gauge,
     load: AtomicU8,
     load_sender: LoadSender,
+    /// None for the budget of the process.
+    pool: Option<Pool>,
+}
+
+/// What the budget of a pool has besides its limits.
+#[derive(Debug)]
+struct Pool {
+    name: &'static str,
+    /// Counts the connections of the pool, too, but not their octets.
+    process: Budget,
 }
 
 /// The shares of a budget, in percent, at which a higher load begins (`reached`) and ends (`left`).
@@ -46,6 +66,21 @@ const OCTETS_FULL: Mark = Mark {
     left: 80,
 };
 
+impl Inner {
+    fn new(connections: usize, octets: usize, gauge: Gauge, load_sender: LoadSender) -> Self {
+        Self {
+            connections,
+            octets,
+            open: AtomicUsize::new(0),
+            in_flight: AtomicUsize::new(0),
+            gauge,
+            load: AtomicU8::new(Load::Usual as u8),
+            load_sender,
+            pool: None,
+        }
+    }
+}
+
 impl Budget {
     /// Budgets for this many connections and octets; the gauge shows the octets.
     pub(crate) fn new(
@@ -54,14 +89,43 @@ impl Budget {
         in_flight: Gauge,
         load_sender: LoadSender,
     ) -> Self {
-        Self(Arc::new(Inner {
-            connections,
-            octets,
-            open: AtomicUsize::new(0),
-            in_flight,
-            load: AtomicU8::new(Load::Usual as u8),
-            load_sender,
-        }))
+        Self::of(Inner::new(connections, octets, in_flight, load_sender))
+    }
+
+    /// The budget of a pool within this one.
+    pub(crate) fn for_pool(&self, limits: &PoolLimits, load_sender: LoadSender) -> Self {
+        let gauge = self.inner.gauge.clone();
+        Self::of(Inner {
+            pool: Some(Pool {
+                name: limits.name,
+                process: self.clone(),
+            }),
+            ..Inner::new(
+                limits.connections,
+                limits.octets_in_flight,
+                gauge,
+                load_sender,
+            )
+        })
+    }
+
+    fn of(inner: Inner) -> Self {
+        Self {
+            inner: Arc::new(inner),
+            eviction: None,
+        }
+    }
+
+    /// The budget of a pool for one of its connections, with the eviction of that connection. None
+    /// for the budget of the process, whose protocols bound what a connection holds.
+    pub(crate) fn with_eviction(&self) -> Option<(Self, Arc<Eviction>)> {
+        self.inner.pool.as_ref()?;
+        let eviction = Arc::new(Eviction::default());
+        let budget = Self {
+            inner: Arc::clone(&self.inner),
+            eviction: Some(Arc::clone(&eviction)),
+        };
+        Some((budget, eviction))
     }
 
     /// A budget without limits.
@@ -76,44 +140,59 @@ impl Budget {
 
     /// The number of open connections.
     pub(crate) fn open(&self) -> usize {
-        self.0.open.load(Ordering::Relaxed)
+        self.inner.open.load(Ordering::Relaxed)
     }
 
     /// The number of octets in flight.
     pub fn in_flight(&self) -> usize {
-        usize::try_from(self.0.in_flight.get()).unwrap_or(0)
+        self.inner.in_flight.load(Ordering::Relaxed)
     }
 
     /// Counts a new connection; false, and not counted, at the limit.
     pub(crate) fn open_one(&self) -> bool {
-        let max = self.0.connections;
+        let max = self.inner.connections;
         let one_more = |open: usize| (open < max).then(|| open.saturating_add(1));
         let counted = self
-            .0
+            .inner
             .open
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more)
             .is_ok();
+
+        let lacks_room_in_process = counted
+            && self
+                .inner
+                .pool
+                .as_ref()
+                .is_some_and(|pool| !pool.process.open_one());
+        if lacks_room_in_process {
+            self.inner.open.fetch_sub(1, Ordering::Relaxed);
+        }
+
         self.update_load();
-        counted
+        counted && !lacks_room_in_process
     }
 
     /// Counts the end of a connection that [`Budget::open_one`] counted.
     pub(crate) fn close_one(&self) {
-        self.0.open.fetch_sub(1, Ordering::Relaxed);
+        if let Some(pool) = &self.inner.pool {
+            pool.process.close_one();
+        }
+        self.inner.open.fetch_sub(1, Ordering::Relaxed);
         self.update_load();
     }
 
     /// Counts a connection to another server, also over the limit: the limit protects from peers
     /// that connect to this process.
     pub(crate) fn count_connection(&self) -> CountedConnection {
-        self.0.open.fetch_add(1, Ordering::Relaxed);
+        debug_assert!(self.inner.pool.is_none(), "only listeners are in pools");
+        self.inner.open.fetch_add(1, Ordering::Relaxed);
         self.update_load();
         CountedConnection(self.clone())
     }
 
     /// The current load.
     pub(crate) fn load(&self) -> Load {
-        level(self.0.load.load(Ordering::Relaxed))
+        level(self.inner.load.load(Ordering::Relaxed))
     }
 
     /// The share of one connection, empty at first.
@@ -127,7 +206,7 @@ impl Budget {
     /// Announces the load if it has changed. Two concurrent calls may announce the older load last;
     /// the next call corrects that.
     fn update_load(&self) {
-        let inner = &*self.0;
+        let inner = &*self.inner;
         let now = self.load();
         let octets = self.in_flight();
         let is_over = |used: usize, max: usize, mark: &Mark, was: bool| {
@@ -160,7 +239,8 @@ impl Budget {
             event = event::LOAD_CHANGED,
             load,
             connections = open,
-            octets
+            octets,
+            pool = self.inner.pool.as_ref().map(|pool| pool.name)
         );
     }
 }
@@ -196,6 +276,13 @@ impl Share {
     /// Sets how many octets the connection holds now. Less than 2048 counts as none: idle
     /// connections hold some, too.
     pub(crate) fn hold(&mut self, octets: usize) {
+        self.count(octets);
+        if let Some(eviction) = &self.budget.eviction {
+            eviction.note(octets, self.budget.load());
+        }
+    }
+
+    fn count(&mut self, octets: usize) {
         const MIN_COUNTED_BYTES: usize = 2048;
         let octets = if octets < MIN_COUNTED_BYTES {
             0
@@ -205,7 +292,12 @@ impl Share {
         if octets == self.buffered {
             return;
         }
-        let gauge = &self.budget.0.in_flight;
+
+        let Inner {
+            in_flight, gauge, ..
+        } = &*self.budget.inner;
+        // Atomic additions wrap, so this also subtracts.
+        in_flight.fetch_add(octets.wrapping_sub(self.buffered), Ordering::Relaxed);
         gauge.inc_by(signed(octets).saturating_sub(signed(self.buffered)));
         self.buffered = octets;
         self.budget.update_load();
@@ -276,6 +368,45 @@ mod tests {
         assert_eq!(budget.load(), Load::High);
         drop(one);
         assert_eq!((budget.load(), budget.in_flight()), (Load::Usual, 0));
+    }
+
+    fn pool_of(process: &Budget, connections: usize, octets_in_flight: usize) -> Budget {
+        let limits = PoolLimits {
+            name: "phones",
+            connections,
+            octets_in_flight,
+            per_source: usize::MAX,
+            per_source_and_minute: u32::MAX,
+        };
+        process.for_pool(&limits, LoadSender::default())
+    }
+
+    #[test]
+    fn a_connection_of_a_pool_needs_room_there_and_in_the_process() {
+        let process = budget(3, usize::MAX);
+        let pool = pool_of(&process, 2, usize::MAX);
+        assert!(pool.open_one() && pool.open_one());
+        assert!(!pool.open_one());
+        assert!(process.open_one());
+
+        pool.close_one();
+        assert!(process.open_one());
+        assert!(!pool.open_one());
+        assert_eq!((pool.open(), process.open()), (1, 3));
+    }
+
+    #[test]
+    fn the_octets_of_a_pool_raise_only_its_own_load_and_the_gauge_shows_all() {
+        let process = budget(100, 1000 * KIB);
+        let pool = pool_of(&process, 50, 500 * KIB);
+        let (mut of_pool, mut of_process) = (pool.share(), process.share());
+        of_pool.hold(5000 * KIB);
+        of_process.hold(10 * KIB);
+        assert_eq!((pool.load(), process.load()), (Load::Full, Load::Usual));
+        assert_eq!(process.inner.gauge.get(), signed(5010 * KIB));
+
+        drop(of_pool);
+        assert_eq!((pool.load(), pool.in_flight()), (Load::Usual, 0));
     }
 
     #[test]

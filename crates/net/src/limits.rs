@@ -210,6 +210,10 @@ impl ConnectionLimiter {
         }
     }
 
+    pub(crate) fn limits(&self) -> &Limits {
+        &self.limits
+    }
+
     /// Accepts or refuses a connection.
     pub(crate) fn admit(
         self: &Arc<Self>,

@@ -5,11 +5,14 @@ use std::future::Future;
 use std::io;
 use std::mem;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use cassmail_wire::{Load, TlsParameters};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsStream;
+
+use crate::eviction::Eviction;
 
 /// Octets that one read takes at most: a usual mail, pipelined with its envelope, fits.
 const READ_SIZE: usize = 64 * 1024;
@@ -39,6 +42,8 @@ pub(crate) struct Link<IO> {
     read_size: usize,
     /// Octets in both directions, without the overhead of TLS.
     pub(crate) traffic: Traffic,
+    /// Only for a connection of a pool.
+    pub(crate) eviction: Option<Arc<Eviction>>,
 }
 
 /// How much a connection has transferred.
@@ -68,6 +73,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
             unflushed: false,
             read_size: READ_SIZE,
             traffic: Traffic::default(),
+            eviction: None,
         }
     }
 
@@ -101,12 +107,16 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
     }
 
     /// Passes the input that has arrived to `take`; ready with its length, zero at the end of
-    /// input.
+    /// input. Fails if the connection is evicted.
     pub(crate) fn poll_receive(
         &mut self,
         cx: &mut Context<'_>,
         take: impl FnOnce(&[u8]),
     ) -> Poll<io::Result<usize>> {
+        if self.eviction.as_deref().is_some_and(Eviction::evict_if_due) {
+            return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
+        }
+
         let mut buffer = READ_BUFFER.take();
         buffer.resize(READ_SIZE, 0);
         let room = buffer.get_mut(..self.read_size).unwrap_or_default();

@@ -19,6 +19,7 @@ use crate::drive::{DriverContext, Timeouts};
 use crate::limits::{ConnectionLimiter, Limits, ListenerLimiter};
 use crate::listener::{self, ListenAddress, ListenError, Listener, ListenerSpec, ListeningSocket};
 use crate::outgoing::{self, Connector};
+use crate::pool::{ConnectionPool, PoolLimits};
 use crate::shutdown::{Shutdown, ShutdownStage};
 use crate::tls::TlsClient;
 
@@ -123,6 +124,19 @@ impl Server {
         }
     }
 
+    /// Creates a pool for [`ListenerSpec::pool`].
+    pub fn pool(&self, limits: &PoolLimits) -> ConnectionPool {
+        self.process_pool().part(limits, &self.shutdown)
+    }
+
+    /// The pool of all listeners that name none.
+    fn process_pool(&self) -> ConnectionPool {
+        ConnectionPool {
+            limiter: Arc::clone(&self.limiter),
+            context: self.context.clone(),
+        }
+    }
+
     /// Opens the sockets of a listener. Has to be called within a runtime.
     pub fn listen<R: Acceptor>(
         &mut self,
@@ -136,6 +150,8 @@ impl Server {
         let headers = Arc::new(Semaphore::new(
             spec.max_connections.min(Semaphore::MAX_PERMITS),
         ));
+        let pool = spec.pool.take().unwrap_or_else(|| self.process_pool());
+
         for (socket, is_inherited) in open(&mut spec)? {
             let address = address_of(&spec.name, &socket)?;
             let listener = Listener {
@@ -150,10 +166,10 @@ impl Server {
                 acceptor: Arc::clone(acceptor),
                 tls: spec.tls.clone(),
                 observer: Arc::clone(&spec.observer),
-                limiter: Arc::clone(&self.limiter),
+                limiter: Arc::clone(&pool.limiter),
                 own_limiter: Arc::clone(&listener_limiter),
                 ids: Arc::clone(&self.ids),
-                context: self.context.clone(),
+                context: pool.context.clone(),
             };
             tracing::info!(
                 event = event::LISTENER_READY,

@@ -2,9 +2,11 @@
 
 use std::future::{Future, pending};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use cassmail_wire::Load;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// The stages of a shutdown.
@@ -35,12 +37,14 @@ const INITIAL: ProcessState = ProcessState {
 #[derive(Debug, Clone)]
 pub struct Shutdown {
     state: watch::Sender<ProcessState>,
+    followers: Arc<Mutex<Vec<Shutdown>>>,
 }
 
 impl Default for Shutdown {
     fn default() -> Self {
         Self {
             state: watch::Sender::new(INITIAL),
+            followers: Arc::default(),
         }
     }
 }
@@ -53,6 +57,18 @@ impl Shutdown {
             now.stage = stage.max(now.stage);
             further
         });
+        for follower in &*self.followers.lock() {
+            follower.advance_to(stage);
+        }
+    }
+
+    /// A shutdown that goes through the stages of this one, for sessions with a load of their own.
+    pub(crate) fn follower(&self) -> Self {
+        let follower = Self::default();
+        self.followers.lock().push(follower.clone());
+        let stage = self.state.borrow().stage;
+        follower.advance_to(stage);
+        follower
     }
 
     /// Announces the stages to a task.

@@ -23,6 +23,8 @@ events! {
     LISTENER_READY = "net.listener.ready";
     /// A connection was refused before its session began: a limit, or a shutdown.
     CONNECTION_TURNED_AWAY = "net.connection.turned-away";
+    /// An IMAP connection was closed, since it held much memory while IMAP had none left.
+    CONNECTION_EVICTED = "net.connection.evicted";
     /// The load of the server has reached a limit, or is below it again.
     LOAD_CHANGED = "net.load.changed";
     /// A connection from an address in proxy_protocol_from did not begin with a PROXY header.

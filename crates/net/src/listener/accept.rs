@@ -1,13 +1,13 @@
 //! Accepts the connections of a listening socket and starts a task for each.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{Moment, Network};
-use cassmail_telemetry::{Label as _, event};
+use cassmail_telemetry::{Label as _, Limit, event};
 use cassmail_wire::{Acceptor, CloseReason, ConnectionRefusal, Peer, SessionId, TlsParameters};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::Semaphore;
@@ -16,6 +16,7 @@ use super::TlsUse;
 use super::listening_socket::{ListeningSocket, THIS_MACHINE};
 use crate::clock::{ProcessClock, Timer};
 use crate::drive::{ConnectionOutcome, Driver, DriverContext, Side};
+use crate::eviction::Eviction;
 use crate::limits::{ConnectionLimiter, ConnectionPermit, ListenerLimiter};
 use crate::link::{Link, Traffic};
 use crate::observer::{Event, Observer};
@@ -440,8 +441,15 @@ impl<R: Acceptor> Listener<R> {
         let (id, client) = (peer.session, peer.address.ip());
         let (session, handler) = self.acceptor.accept(peer);
         let side = Side::Server(on_request);
-        let mut driver = Driver::new(link, session, handler, side, &self.context);
+        let (own_context, eviction) = self.context_with_eviction().unzip();
+        link.eviction.clone_from(&eviction);
+        let context = own_context.as_deref().unwrap_or(&self.context);
+
+        let mut driver = Driver::new(link, session, handler, side, context);
         let outcome = driver.run().await;
+        if eviction.is_some_and(|eviction| eviction.has_happened()) {
+            self.report_eviction(id, client);
+        }
         if let Some(stream) = driver.stream_to_reset() {
             stream.reset_on_drop();
         }
@@ -458,6 +466,28 @@ impl<R: Acceptor> Listener<R> {
             );
         }
         outcome
+    }
+
+    /// The context for a connection that can be evicted; none unless the listener is in a pool.
+    /// Boxed, so that other connections need no memory for it.
+    fn context_with_eviction(&self) -> Option<(Box<DriverContext>, Arc<Eviction>)> {
+        let (budget, eviction) = self.context.budget.with_eviction()?;
+        let context = DriverContext {
+            budget,
+            ..self.context.clone()
+        };
+        Some((Box::new(context), eviction))
+    }
+
+    fn report_eviction(&self, session: SessionId, client: IpAddr) {
+        self.observer.observe(Event::Limited(Limit::OctetsInFlight));
+        tracing::info!(
+            event = event::CONNECTION_EVICTED,
+            session.id = %session,
+            listener = self.name.as_str(),
+            client.address = %client,
+            limit = Limit::OctetsInFlight.text()
+        );
     }
 
     async fn accept_tls(

@@ -21,6 +21,7 @@ use cassmail_mail::Network;
 
 use crate::inherited::InheritedSocket;
 use crate::observer::{NoObserver, Observer};
+use crate::pool::ConnectionPool;
 use crate::tls::TlsService;
 
 /// Length of the queue in which the system holds connections until they are accepted.
@@ -45,6 +46,8 @@ pub struct ListenerSpec {
     pub max_connections: usize,
     /// New connections per minute at most.
     pub max_connections_per_minute: u32,
+    /// The pool that limits its connections; none for the limits of the process.
+    pub pool: Option<ConnectionPool>,
     /// Counts what happens at it.
     pub observer: Arc<dyn Observer>,
 }
@@ -61,6 +64,7 @@ impl ListenerSpec {
             tls: TlsUse::Never,
             max_connections: usize::MAX,
             max_connections_per_minute: u32::MAX,
+            pool: None,
             observer: Arc::new(NoObserver),
         }
     }
