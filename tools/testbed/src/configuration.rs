@@ -12,7 +12,11 @@ pub struct Configuration {
     pub hostname: &'static str,
     /// Whether there is a certificate.
     pub certificate: bool,
-    /// Whether POP3 accepts passwords in clear.
+    /// Whether IMAP is served. The store is then embedded, also if Cassandra is under test.
+    pub imap: bool,
+    /// More lines of `[imap]`.
+    pub imap_settings: &'static str,
+    /// Whether POP3 and IMAP accept passwords in clear.
     pub clear_text_login: bool,
     /// Refused SMTP commands after which a session ends.
     pub max_errors: u32,
@@ -43,6 +47,8 @@ impl Configuration {
     pub const DEFAULT: Self = Self {
         hostname: "here.example",
         certificate: true,
+        imap: false,
+        imap_settings: "",
         clear_text_login: true,
         max_errors: 20,
         audit_days: 400,
@@ -100,13 +106,8 @@ impl Configuration {
             ("pop3", "pop3", Port::Pop3, ""),
             ("pop3s", "pop3s", Port::Pop3s, ""),
         ];
-        let listeners = listeners.map(|(name, role, port, more)| {
-            let port = port as u16 + offset;
-            format!(
-                "[[listener]]\nname = \"{name}\"\nrole = \"{role}\"\n\
-                 addresses = [\"127.0.0.1:{port}\"]\n{more}\n"
-            )
-        });
+        let listeners = listeners
+            .map(|(name, role, port, more)| listener(name, role, port as u16 + offset, more));
         // Hashes and keys are cheap, segments are small, and replies to wrong passwords are quick,
         // as in development mode. Transcripts have short passwords. A mistake in a test must not
         // reach a real server.
@@ -123,7 +124,7 @@ impl Configuration {
              listen_in_clear = [\"127.0.0.1:{}\"]\nlisten = [{}]\n",
             self.hostname,
             folder.join("data").display(),
-            listeners.concat(),
+            listeners.concat() + &self.imap_tables(offset),
             self.max_errors,
             self.clear_text_login,
             if self.exempt { "\"127.0.0.0/8\"" } else { "" },
@@ -141,6 +142,27 @@ impl Configuration {
             },
         )
     }
+
+    fn imap_tables(self, offset: u16) -> String {
+        if !self.imap {
+            return String::new();
+        }
+        format!(
+            "{}{}[imap]\nenabled = true\nclear_text_login = {}\n{}\n",
+            listener("imap", "imap", Port::Imap as u16 + offset, ""),
+            listener("imaps", "imaps", Port::Imaps as u16 + offset, ""),
+            self.clear_text_login,
+            self.imap_settings,
+        )
+    }
+}
+
+/// The table of a listener on the loopback, with `more` lines.
+fn listener(name: &str, role: &str, port: u16, more: &str) -> String {
+    format!(
+        "[[listener]]\nname = \"{name}\"\nrole = \"{role}\"\n\
+         addresses = [\"127.0.0.1:{port}\"]\n{more}\n"
+    )
 }
 
 /// Creates a certificate for these names, and writes it and its key.

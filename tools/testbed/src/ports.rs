@@ -1,10 +1,11 @@
 //! Chooses ports and addresses of the loopback, so that tests do not use the same ones.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{ErrorKind, Read as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, AtomicU16, Ordering};
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 /// The listeners of development mode; each value is the port without the offset.
@@ -20,6 +21,10 @@ pub enum Port {
     Pop3 = 2110,
     /// POP3 with TLS from the first octet.
     Pop3s = 2995,
+    /// IMAP with STARTTLS; not on Cassandra, and with a configuration only if it has `imap`.
+    Imap = 2143,
+    /// IMAP with TLS from the first octet; open whenever [`Port::Imap`] is.
+    Imaps = 2993,
     /// Health and metrics.
     Admin = 2080,
     /// The web pages of development mode.
@@ -38,7 +43,7 @@ pub enum Port {
     ApiInClear = 3480,
 }
 
-const PORTS: [Port; 13] = [
+const PORTS: [Port; 15] = [
     Port::UserPage,
     Port::Pages,
     Port::Printers,
@@ -51,6 +56,8 @@ const PORTS: [Port; 13] = [
     Port::Submissions,
     Port::Pop3,
     Port::Pop3s,
+    Port::Imap,
+    Port::Imaps,
     Port::Admin,
 ];
 
@@ -73,6 +80,9 @@ const FIRST_SINGLE_PORT: u16 = 31_200;
 /// The number of single ports that are reserved for one test process.
 const SINGLE_PORTS_PER_PROCESS: u16 = 140;
 
+/// The number of recent offsets whose ports count as taken, since their servers may not listen yet.
+const RESERVED_OFFSETS: usize = 8;
+
 /// The ports in our range that browsers refuse: "bad ports" in the Fetch Standard.
 const BLOCKED_BY_BROWSERS: [u16; 15] = [
     3659, 4045, 4190, 5060, 5061, 6000, 6566, 6665, 6666, 6667, 6668, 6669, 6679, 6697, 10080,
@@ -85,13 +95,28 @@ const BLOCKED_BY_BROWSERS: [u16; 15] = [
 /// If there are more test processes than ports for them.
 pub fn free_offset() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
+    static RESERVED: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
+
+    let mut reserved = RESERVED
+        .lock()
+        .expect("an earlier call has found an offset");
     loop {
         let count = NEXT.fetch_add(1, Ordering::Relaxed);
         let offset = FIRST_OFFSET + process_number() * OFFSET_STRIDE + count % OFFSETS_PER_PROCESS;
-        if PORTS.iter().all(|port| free(*port as u16 + offset)) {
+        let is_reserved = reserved.iter().any(|other| share_a_port(offset, *other));
+        if !is_reserved && PORTS.iter().all(|port| free(*port as u16 + offset)) {
+            reserved.push_front(offset);
+            reserved.truncate(RESERVED_OFFSETS);
             return offset;
         }
     }
+}
+
+/// Whether servers with these offsets have a port in common: IMAPS is only two below POP3S.
+fn share_a_port(offset: u16, other: u16) -> bool {
+    let ports_of = |offset| PORTS.map(|port| port as u16 + offset);
+    let others = ports_of(other);
+    ports_of(offset).iter().any(|port| others.contains(port))
 }
 
 /// A free port for a listener that is no [`Port`], or for a server of another project.
@@ -175,6 +200,14 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn servers_that_start_together_share_no_port() {
+        let offsets: Vec<u16> = (0..RESERVED_OFFSETS / 2).map(|_| free_offset()).collect();
+        let ports_of = |offset: &u16| PORTS.map(|port| port as u16 + offset);
+        let ports: BTreeSet<u16> = offsets.iter().flat_map(ports_of).collect();
+        assert_eq!(ports.len(), offsets.len() * PORTS.len());
+    }
 
     #[test]
     fn single_ports_differ_and_are_neither_of_an_offset_nor_of_clients() {

@@ -25,7 +25,7 @@ pub const PASSWORD: &str = "cassmail-dev";
 /// The options of a test server.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Options {
-    /// Whether POP3 accepts passwords in clear.
+    /// Whether POP3 and IMAP accept passwords in clear.
     pub plaintext: bool,
     /// Whether the store is always in memory.
     pub memory: bool,
@@ -86,7 +86,7 @@ impl Server {
     /// Starts a server with a configuration and additional tables in its file. If there is a
     /// certificate, `[tls]` is the open table at the end of the file.
     pub fn configured_with(configuration: &Configuration, extra_tables: &str) -> Self {
-        let keyspace = Keyspace::take();
+        let keyspace = (!configuration.imap).then(Keyspace::take).flatten();
         let store = keyspace.as_ref().map(Keyspace::configuration);
         let is_new = keyspace.as_ref().is_some_and(|keyspace| keyspace.is_new);
 
@@ -196,7 +196,7 @@ impl Server {
         self.setup.cassmail.command(words)
     }
 
-    /// Starts a server that accepts POP3 passwords in clear.
+    /// Starts a server that accepts POP3 and IMAP passwords in clear.
     pub fn plain() -> Self {
         Self::start(Options {
             plaintext: true,
