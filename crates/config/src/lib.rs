@@ -18,6 +18,7 @@ mod changes;
 mod documentation;
 mod environment;
 mod error;
+mod imap_listeners;
 mod known;
 mod layer;
 mod ldap;
@@ -35,6 +36,7 @@ mod value;
 pub use changes::changes;
 pub use documentation::documentation;
 pub use error::{Problem, Problems};
+pub use imap_listeners::proposed_imap_listeners;
 pub use layer::Origin;
 pub use ldap::Ldap;
 pub use loader::{Loaded, load, load_only, load_path};
@@ -43,8 +45,8 @@ pub use relations::{Advice, check};
 pub use secret::{Secret, SecretError, check_secret_file, read_secret, read_secret_bytes};
 pub use settings::{
     Acme, Admin, BareNewline, Cassandra, Codec, Dane, Directory, Dns, Embedded, GuessLimit,
-    Identity, Inbound, InboundMode, Language, Limits, Listener, LocalPartCase, Log, LogFormat,
-    Login, Notices, Outbound, OutboundMode, Pop3, Retention, RetentionMode, Role, Route,
+    Identity, Imap, Inbound, InboundMode, Language, Limits, Listener, LocalPartCase, Log,
+    LogFormat, Login, Notices, Outbound, OutboundMode, Pop3, Retention, RetentionMode, Role, Route,
     SecondFactorMode, Settings, Shutdown, Smarthost, SmarthostTls, Smtp, Store, StoreKind, Tls,
     Web,
 };

@@ -11,7 +11,7 @@ use crate::layer::{Layer, Origin, line_of, parse};
 use crate::old_names::OLD_NAMES;
 use crate::reader::Reader;
 use crate::settings::Settings;
-use crate::{DEFAULT, environment};
+use crate::{DEFAULT, environment, imap_listeners};
 
 /// Complete settings with the right types, and their origins.
 #[derive(Debug, Clone)]
@@ -70,6 +70,7 @@ pub fn load(
     problems.extend(replace_old_names(&mut variables));
     problems.extend(known.unknown_keys(&variables));
     layer.put_over(variables);
+    imap_listeners::add_to_defaults(&mut layer)?;
     into_loaded(layer, problems)
 }
 

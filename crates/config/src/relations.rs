@@ -6,6 +6,7 @@ use std::path::Path;
 use cassmail_mail::Domain;
 
 use crate::error::{Problem, Problems};
+use crate::imap_listeners;
 use crate::lists::{LISTENERS, ROUTES, TableList};
 use crate::loader::Loaded;
 use crate::settings::{
@@ -42,6 +43,7 @@ pub fn check(loaded: &Loaded) -> Result<Vec<Advice>, Problems> {
         the_scope_is_valid(settings),
         room_is_kept_for_two_segments(settings),
         a_cluster_can_be_found(settings),
+        the_store_can_serve_imap(settings),
         cassandra_login_is_complete(settings),
         cassandra_certificate_is_complete(settings),
         the_api_has_a_certificate(settings),
@@ -368,6 +370,14 @@ fn is_host(point: &str) -> bool {
         || (!host.is_empty() && port.parse().is_ok_and(|port: u16| port > 0))
 }
 
+fn the_store_can_serve_imap(settings: &Settings) -> Option<RelationError> {
+    (settings.imap.enabled && settings.store.kind == StoreKind::Cassandra).then(|| {
+        let text = "expected false, since this version keeps the UIDs and flags of IMAP only in \
+                    the embedded store, not in Cassandra";
+        fault("imap.enabled", text)
+    })
+}
+
 fn cassandra_login_is_complete(settings: &Settings) -> Option<RelationError> {
     let cassandra = &settings.cassandra;
     match (&cassandra.user, &cassandra.password_file) {
@@ -531,7 +541,8 @@ fn somebody_can_log_in(listener: &Listener, settings: &Settings) -> Option<Relat
     let needs_tls = match listener.role {
         Role::Submission => true,
         Role::Pop3 => !settings.pop3.clear_text_login,
-        Role::Mx | Role::Lmtp | Role::Submissions | Role::Pop3s => false,
+        Role::Imap => !settings.imap.clear_text_login,
+        Role::Mx | Role::Lmtp | Role::Submissions | Role::Pop3s | Role::Imaps => false,
     };
     (needs_tls && !listener.starttls).then(|| {
         let text = "expected true, since logins on this listener need TLS";
@@ -545,10 +556,19 @@ fn clients_can_be_verified(listener: &Listener) -> Option<RelationError> {
             ("client_ca", "expected the issuers of client_crl, got none")
         }
         (Some(_), Role::Lmtp) => ("client_ca", "expected \"\" for the role lmtp"),
-        (Some(_), Role::Mx | Role::Pop3) if !listener.starttls => {
+        (Some(_), Role::Mx | Role::Pop3 | Role::Imap) if !listener.starttls => {
             ("starttls", "expected true, since client_ca needs TLS")
         }
-        (Some(_), Role::Mx | Role::Submission | Role::Submissions | Role::Pop3 | Role::Pop3s)
+        (
+            Some(_),
+            Role::Mx
+            | Role::Submission
+            | Role::Submissions
+            | Role::Pop3
+            | Role::Pop3s
+            | Role::Imap
+            | Role::Imaps,
+        )
         | (None, _) => return None,
     };
     Some(fault(key, text))
@@ -558,6 +578,7 @@ fn bare_newlines_are_for_smtp(listener: &Listener) -> Option<RelationError> {
     let text = match listener.role {
         Role::Mx | Role::Submission | Role::Submissions | Role::Lmtp => return None,
         Role::Pop3 | Role::Pop3s => "expected \"\", since POP3 listeners receive no mail",
+        Role::Imap | Role::Imaps => "expected \"\", since it is only for SMTP and LMTP",
     };
     listener
         .bare_newline
@@ -654,6 +675,11 @@ fn advice(settings: &Settings) -> Vec<Advice> {
              network is trusted",
         ),
         (
+            settings.imap.enabled && settings.imap.clear_text_login,
+            "IMAP passwords may be sent without TLS; set imap.clear_text_login = false unless the \
+             network is trusted",
+        ),
+        (
             settings.pop3.idle_timeout < Interval::minutes(10),
             "pop3.idle_timeout is below 10 minutes, the minimum of RFC 1939 3; if a session times \
              out, its messages are not deleted",
@@ -691,12 +717,13 @@ fn advice(settings: &Settings) -> Vec<Advice> {
     ];
     let true_ones = facts.into_iter().filter(|(holds, _)| *holds);
     let advice = true_ones.map(|(_, text)| text.to_owned());
+    let advice = advice.chain(imap_listeners::advice(settings));
     advice.chain(client_ca_advice(settings)).collect()
 }
 
 fn client_ca_advice(settings: &Settings) -> Vec<Advice> {
     let (mut advice, mut open, mut protects_logins) = (Vec::new(), Vec::new(), false);
-    for listener in &settings.listeners {
+    for listener in settings.enabled_listeners() {
         let name = listener.name.as_str();
         match (listener.role, &listener.client_ca) {
             (Role::Mx, Some(_)) => advice.push(format!(
@@ -705,12 +732,18 @@ fn client_ca_advice(settings: &Settings) -> Vec<Advice> {
             )),
             (Role::Mx, None) if settings.smtp.login_on_mx && listener.starttls => open.push(name),
             (Role::Mx | Role::Lmtp, _) => {}
-            (Role::Submission | Role::Submissions | Role::Pop3 | Role::Pop3s, client_ca) => {
-                match client_ca {
-                    Some(_) => protects_logins = true,
-                    None => open.push(name),
-                }
-            }
+            (
+                Role::Submission
+                | Role::Submissions
+                | Role::Pop3
+                | Role::Pop3s
+                | Role::Imap
+                | Role::Imaps,
+                client_ca,
+            ) => match client_ca {
+                Some(_) => protects_logins = true,
+                None => open.push(name),
+            },
         }
     }
     if protects_logins && !open.is_empty() {

@@ -72,7 +72,8 @@ macro_rules! choice {
 
 choice! {
     /// The purpose of a listener.
-    Role, "\"mx\", \"submission\", \"submissions\", \"lmtp\", \"pop3\" or \"pop3s\"" {
+    Role, "\"mx\", \"submission\", \"submissions\", \"lmtp\", \"pop3\", \"pop3s\", \"imap\" or \
+           \"imaps\"" {
         /// Receives mail for local domains from any server.
         Mx = "mx",
         /// Receives mail from users who log in after STARTTLS.
@@ -81,10 +82,14 @@ choice! {
         Submissions = "submissions",
         /// Receives mail from another server, with a reply for each recipient.
         Lmtp = "lmtp",
-        /// Serves mailboxes, with STLS.
+        /// Serves mailboxes by POP3, with STLS.
         Pop3 = "pop3",
-        /// Serves mailboxes, with TLS from the first byte.
+        /// Serves mailboxes by POP3, with TLS from the first byte.
         Pop3s = "pop3s",
+        /// Serves mailboxes by IMAP, with STARTTLS.
+        Imap = "imap",
+        /// Serves mailboxes by IMAP, with TLS from the first byte.
+        Imaps = "imaps",
     }
 }
 
@@ -92,9 +97,14 @@ impl Role {
     /// Whether its listeners speak TLS from the first byte (RFC 8314).
     pub fn starts_with_tls(self) -> bool {
         match self {
-            Self::Submissions | Self::Pop3s => true,
-            Self::Mx | Self::Submission | Self::Lmtp | Self::Pop3 => false,
+            Self::Submissions | Self::Pop3s | Self::Imaps => true,
+            Self::Mx | Self::Submission | Self::Lmtp | Self::Pop3 | Self::Imap => false,
         }
+    }
+
+    /// Whether its listeners speak IMAP.
+    pub fn is_imap(self) -> bool {
+        matches!(self, Self::Imap | Self::Imaps)
     }
 }
 
@@ -267,6 +277,8 @@ pub struct Settings {
     pub dns: Dns,
     /// `[pop3]`.
     pub pop3: Pop3,
+    /// `[imap]`.
+    pub imap: Imap,
     /// `[retention]`.
     pub retention: Retention,
     /// `[inbound]`.
@@ -314,6 +326,12 @@ impl Settings {
         self.ldap.iter().any(|one| !one.domains.is_empty())
     }
 
+    /// The listeners that the server opens: those for IMAP only with `imap.enabled`.
+    pub fn enabled_listeners(&self) -> impl Iterator<Item = &Listener> {
+        let listeners = self.listeners.iter();
+        listeners.filter(|listener| self.imap.enabled || !listener.role.is_imap())
+    }
+
     pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let identity = Identity::read(reader);
         let listeners = reader.each(&LISTENERS, Listener::read);
@@ -325,6 +343,7 @@ impl Settings {
         let routes = reader.each(&ROUTES, Route::read);
         let dns = Dns::read(reader);
         let pop3 = Pop3::read(reader);
+        let imap = Imap::read(reader);
         let retention = Retention::read(reader);
         let inbound = Inbound::read(reader);
         let quota = Quota::read(reader);
@@ -353,6 +372,7 @@ impl Settings {
             routes: routes?,
             dns: dns?,
             pop3: pop3?,
+            imap: imap?,
             retention: retention?,
             inbound: inbound?,
             quota: quota?,
@@ -572,6 +592,16 @@ table! {
         login_delay: Interval [Interval::seconds(0), Interval::minutes(24 * 60)],
         language: Language,
         implementation: String,
+    }
+}
+
+table! {
+    /// `[imap]`.
+    Imap at "imap." {
+        enabled: bool,
+        clear_text_login: bool,
+        per_source: u32 [1, 1_000_000],
+        sessions_per_account: u32 [1, 1_000_000],
     }
 }
 

@@ -24,6 +24,7 @@ fn settings_for_client_certificates_that_cannot_work_are_refused() {
     for (table, lines, told) in [
         (listener, "role = 'lmtp'\nclient_ca = 'c'", "client_ca"),
         (listener, "role = 'pop3s'\nclient_crl = 'c'", "client_ca"),
+        (listener, "role = 'imaps'\nclient_crl = 'c'", "client_ca"),
         (
             listener,
             "role = 'mx'\nclient_ca = 'c'\nstarttls = false",
@@ -333,9 +334,9 @@ fn each_listener_error_is_reported_with_its_line() {
              each an address with a port, such as \"127.0.0.1:2080\"",
         ),
         (
-            "[[listener]]\nname = \"mx\"\nrole = \"imap\"\naddresses = []\n",
+            "[[listener]]\nname = \"mx\"\nrole = \"nntp\"\naddresses = []\n",
             "cassmail.toml:3: listener.role: expected \"mx\", \"submission\", \"submissions\", \
-             \"lmtp\", \"pop3\" or \"pop3s\", got \"imap\"",
+             \"lmtp\", \"pop3\", \"pop3s\", \"imap\" or \"imaps\", got \"nntp\"",
         ),
         (
             "[[listener]]\nname = \"mx\"\nrole = \"mx\"\naddresses = [\"0.0.0.0\"]\n",

@@ -160,6 +160,8 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "dns",
             "smtp",
             "pop3",
+            "imap",
+            "imap-service",
             "store",
             "store-cassandra",
             "store-embedded",

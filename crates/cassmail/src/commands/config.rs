@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cassmail_admin::Client;
 use cassmail_admin::api::encryption;
-use cassmail_config::{DEFAULT, Settings, ShownSettings, show};
+use cassmail_config::{DEFAULT, Loaded, Settings, ShownSettings, proposed_imap_listeners, show};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_server::runtime::runtime;
@@ -29,8 +29,13 @@ pub(crate) fn run(
         ConfigCommand::Reload => reload()?,
         ConfigCommand::Default => print::data(DEFAULT.trim_end()),
         ConfigCommand::Check => {
-            for advice in check(target)? {
+            let source = Source::read(target)?;
+            let loaded = source.load()?;
+            for advice in check(&source, &loaded)? {
                 print::remark(format!("advice: {advice}"));
+            }
+            if let Some(lines) = proposed_imap_listeners(&loaded) {
+                print::data(lines);
             }
             print::remark("configuration OK");
         }
@@ -49,17 +54,16 @@ pub(crate) fn run(
 
 /// Checks the settings and the files that they name; returns advice. Root can read every file, so
 /// it lets the user of the service read them.
-fn check(target: &Target) -> Outcome<Vec<String>> {
-    let source = Source::read(target)?;
-    let loaded = source.load()?;
-    let mut advice = settings::check(&loaded, &target.overrides())?;
+fn check(source: &Source, loaded: &Loaded) -> Outcome<Vec<String>> {
+    let target = &source.target;
+    let mut advice = settings::check(loaded, &target.overrides())?;
     let folder = &loaded.settings.identity.data_dir;
     let is_before_first_start = is_installed(target) && !folder.exists();
     let user = StoreOwner::to_become(folder)
         .or_else(|| StoreOwner::service_user().filter(|_| is_before_first_start));
     advice.extend(match user {
-        Some(user) => OwnerProcess::start(&user, &source, Job::CheckConfiguration)?.reply()?,
-        None => check_files(&loaded)?,
+        Some(user) => OwnerProcess::start(&user, source, Job::CheckConfiguration)?.reply()?,
+        None => check_files(loaded)?,
     });
 
     let required_keys = keys_of_server(&loaded.settings)?;

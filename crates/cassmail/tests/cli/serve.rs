@@ -278,7 +278,7 @@ fn free_offset() -> u16 {
     let start = 29_100 + u16::try_from(std::process::id() % 300).unwrap();
     let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
     let all_free = |offset: &u16| {
-        let ports = [2525, 2587, 2465, 2110, 2995, 2080, 2480, 2743];
+        let ports = [2525, 2587, 2465, 2110, 2995, 2143, 2993, 2080, 2480, 2743];
         ports.into_iter().all(|port| is_free(port + offset))
     };
     (start..29_700).find(all_free).expect("some ports are free")

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use cassmail_imap_service::{ImapHandler, ImapService};
 use cassmail_net::{Event, Observer};
 use cassmail_service::{Pop3Handler, Pop3Service, SmtpHandler, SmtpService};
 use cassmail_smtp::Reply;
@@ -74,6 +75,31 @@ impl Acceptor for Pop3Acceptor {
 
     fn refuse(&self, why: ConnectionRefusal) -> Vec<u8> {
         cassmail_pop3::connection_refused(why)
+    }
+}
+
+/// Accepts IMAP clients.
+pub(crate) struct ImapAcceptor {
+    pub(crate) imap: Arc<ImapService>,
+    /// The options of new sessions; a reload replaces them.
+    pub(crate) options: ArcSwap<cassmail_imap::Options>,
+}
+
+impl Acceptor for ImapAcceptor {
+    type Session = cassmail_imap::Session;
+    type Handler = ImapHandler;
+
+    fn accept(&self, peer: Peer) -> (Self::Session, ImapHandler) {
+        let mut options = self.options.load_full();
+        if !self.imap.can_offer_scram() {
+            Arc::make_mut(&mut options).sasl.scram = ScramOffer::Absent;
+        }
+        let session = cassmail_imap::Session::new(options, &peer);
+        (session, self.imap.handler(peer))
+    }
+
+    fn refuse(&self, why: ConnectionRefusal) -> Vec<u8> {
+        cassmail_imap::connection_refused(why)
     }
 }
 

@@ -8,7 +8,7 @@ pub struct ServeArgs {
     /// Development mode: loopback only, high ports, five accounts, a self-signed certificate
     #[arg(long)]
     pub(crate) dev: bool,
-    /// Also allow POP3 logins without TLS (with --dev)
+    /// Also allow POP3 and IMAP logins without TLS (with --dev)
     #[arg(long, requires = "dev")]
     pub(crate) dev_plaintext: bool,
     /// Add N to every port (with --dev)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use cassmail_admin::{FirstSteps, StoreControl};
 use cassmail_config::{Listener, OutboundMode, Role, Settings, StoreKind};
 use cassmail_mail::{Address, Network, Secret};
-use cassmail_net::Certificates;
+use cassmail_net::{Certificates, Server};
 use cassmail_service::administration::accounts::NewPassword;
 use cassmail_service::administration::administrators::{
     AdminAccounts, AdminAccountsError, Principal,
@@ -67,6 +67,14 @@ impl Ports {
         self.loopback(2995)
     }
 
+    fn imap(self) -> SocketAddr {
+        self.loopback(2143)
+    }
+
+    fn imaps(self) -> SocketAddr {
+        self.loopback(2993)
+    }
+
     pub(crate) fn admin(self) -> SocketAddr {
         self.loopback(2080)
     }
@@ -118,7 +126,8 @@ impl Folder {
 /// Refuses addresses other than loopback in the configuration, instead of ignoring them: the
 /// passwords of development mode are public, so only this machine may connect.
 pub(crate) fn check_loopback_only(settings: &Settings) -> Outcome {
-    let defaults = cassmail_config::load(None, []).map_err(Failure::configuration)?;
+    let with_imap = Some(("default", "imap.enabled = true"));
+    let defaults = cassmail_config::load(with_imap, []).map_err(Failure::configuration)?;
     let is_configured = |listener: &&Listener| !defaults.settings.listeners.contains(listener);
     let own = settings.listeners.iter().filter(is_configured);
     let mut asked = own
@@ -192,6 +201,15 @@ pub(crate) fn override_settings(
         // Never the configured one: the passwords of development mode are public.
         "cassmail_dev".clone_into(&mut settings.cassandra.keyspace);
         settings.cassandra.allow_periodic_commit_log = true;
+    }
+
+    settings.imap.enabled = settings.store.kind != StoreKind::Cassandra;
+    settings.imap.clear_text_login = how.dev_plaintext;
+    if settings.imap.enabled {
+        settings.listeners.extend([
+            listener("imap", Role::Imap, ports.imap()),
+            listener("imaps", Role::Imaps, ports.imaps()),
+        ]);
     }
 }
 
@@ -280,13 +298,37 @@ fn storage_place(settings: &Settings, folder: &Folder) -> String {
     }
 }
 
+/// The lines of the introduction about IMAP. They name only the listeners that are open.
+struct ImapLines {
+    ports: String,
+    command: String,
+}
+
+impl ImapLines {
+    fn of(server: &Server) -> Self {
+        let address_of = |listener| server.addresses(listener).pop();
+        let imap = address_of("imap").map(|imap| format!("IMAP         {imap}   (STARTTLS)\n"));
+        let imaps = address_of("imaps").map(|imaps| format!("IMAPS        {imaps}   (TLS)\n"));
+        let command = address_of("imaps").map(|imaps| {
+            format!("  curl --insecure --user bob:{PASSWORD} 'imaps://{imaps}/INBOX;UID=1'\n")
+        });
+
+        Self {
+            ports: imap.into_iter().chain(imaps).collect(),
+            command: command.unwrap_or_default(),
+        }
+    }
+}
+
 /// Prints the ports and accounts, with commands that can be pasted.
 pub(crate) fn print_introduction(
     ports: Ports,
     folder: &Folder,
     settings: &Settings,
     store: &dyn StoreControl,
+    server: &Server,
 ) {
+    let imap = ImapLines::of(server);
     let FirstSteps {
         send_command,
         recipient,
@@ -301,6 +343,7 @@ pub(crate) fn print_introduction(
          submissions  {submissions}   (TLS, login)\n\
          POP3         {pop3}   (STLS)\n\
          POP3S        {pop3s}   (TLS)\n\
+         {imap_ports}\
          web pages    http://{pages}/   (name {ADMINISTRATOR}, password {PASSWORD})\n\
          users' page  {user_page}   (as {recipient}; accept the self-signed certificate)\n\
          monitoring   http://{admin}/metrics /healthz /readyz\n\
@@ -312,6 +355,7 @@ pub(crate) fn print_introduction(
          Fetch it as bob:\n\
          \n  \
          curl --insecure --user bob:{PASSWORD} pop3s://{pop3s}/1\n\
+         {imap_command}\
          \n\
          Commands find this server by its data folder:\n\
          \n  \
@@ -322,6 +366,8 @@ pub(crate) fn print_introduction(
         submissions = ports.submissions(),
         pop3 = ports.pop3(),
         pop3s = ports.pop3s(),
+        imap_ports = imap.ports,
+        imap_command = imap.command,
         pages = ports.pages(),
         admin = ports.admin(),
         data = folder.path().display().to_string().replace('\'', r"'\''"),

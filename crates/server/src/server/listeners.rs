@@ -2,27 +2,41 @@
 
 use std::sync::Arc;
 
+use anyhow::anyhow;
 use arc_swap::ArcSwap;
 use cassmail_admin::ClientSettings;
 use cassmail_config::{Listener, Settings};
-use cassmail_net::{Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse};
+use cassmail_imap_service::ImapService;
+use cassmail_net::{
+    ConnectionPool, Inherited, ListenError, ListenerSpec, Server, TlsService, TlsUse,
+};
 use cassmail_service::Services;
 use cassmail_telemetry::{Metrics, Protocol, chain, event};
 
-use super::acceptors::{MetricsObserver, Pop3Acceptor, SmtpAcceptor};
+use super::acceptors::{ImapAcceptor, MetricsObserver, Pop3Acceptor, SmtpAcceptor};
 use super::reload::{Reloadable, RunningListener};
 use crate::exit::{Failure, Outcome};
 use crate::settings;
 use crate::wiring::{self, SessionOptions, TlsAvailability};
 
-/// Opens every listener. Without a certificate, those that start with TLS or require client
-/// certificates are left out.
+/// What happens if the port of an IMAP listener is in use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TakenImapPort {
+    /// The server does not start.
+    Fails,
+    /// The listener is left out. Development mode has these ports without being asked for them.
+    Warns,
+}
+
+/// Opens every listener that is enabled. Without a certificate, those that start with TLS or
+/// require client certificates are left out.
 pub(crate) fn listen(
     server: &mut Server,
     settings: &Settings,
     mut inherited: Vec<Inherited>,
     services: &Services,
     reloadable: &mut Reloadable,
+    taken_imap_port: TakenImapPort,
 ) -> Outcome {
     report_unclaimed(&inherited, settings);
     let hostname = settings::hostname(settings);
@@ -31,54 +45,104 @@ pub(crate) fn listen(
     } else {
         TlsAvailability::No
     };
+    let imap = ImapParts::new(server, settings, services);
 
-    for listener in &settings.listeners {
+    for listener in settings.enabled_listeners() {
         let options = wiring::session_options(settings, listener, &hostname, tls_availability);
         let protocol = match options {
             SessionOptions::Smtp(_) => Protocol::Smtp,
             SessionOptions::Pop3(_) => Protocol::Pop3,
+            SessionOptions::Imap(_) => Protocol::Imap,
         };
         let Some(tls) = tls_use(listener, protocol, reloadable)? else {
-            let text =
-                "listener not started: it needs a certificate; set tls.certificate and tls.key";
-            tracing::warn!(
-                event = event::SERVICE_ADVICE,
-                listener = listener.name,
-                "{text}"
+            report_left_out(
+                listener,
+                "it needs a certificate; set tls.certificate and tls.key",
             );
             continue;
         };
 
         let spec = listener_spec(listener, protocol, tls, &mut inherited, &reloadable.metrics)?;
-        let (result, running_listener) = match options {
+        let opened = match options {
             SessionOptions::Smtp(options) => {
                 let acceptor = Arc::new(SmtpAcceptor {
                     smtp: Arc::clone(&services.smtp),
                     options: ArcSwap::from_pointee(options),
                 });
-                (
-                    server.listen(spec, &acceptor),
-                    RunningListener::Smtp(acceptor),
-                )
+                let opened = server.listen(spec, &acceptor);
+                opened.map(|()| RunningListener::Smtp(acceptor))
             }
             SessionOptions::Pop3(options) => {
                 let acceptor = Arc::new(Pop3Acceptor {
                     pop3: Arc::clone(&services.pop3),
                     options: ArcSwap::from_pointee(options),
                 });
-                (
-                    server.listen(spec, &acceptor),
-                    RunningListener::Pop3(acceptor),
-                )
+                let opened = server.listen(spec, &acceptor);
+                opened.map(|()| RunningListener::Pop3(acceptor))
+            }
+            SessionOptions::Imap(options) => {
+                let imap = imap.as_ref().ok_or_else(|| {
+                    Failure::configuration(anyhow!("imap.enabled: this store cannot serve IMAP"))
+                })?;
+                imap.listen(server, spec, options)
             }
         };
-        result.map_err(|error| listen_failure(&error))?;
 
-        reloadable
-            .listeners
-            .push((listener.name.clone(), running_listener));
+        match opened {
+            Ok(running) => reloadable.listeners.push((listener.name.clone(), running)),
+            Err(ListenError::InUse { address, .. })
+                if listener.role.is_imap() && taken_imap_port == TakenImapPort::Warns =>
+            {
+                let reason = format!("{address} is in use; choose other ports with --port-offset");
+                report_left_out(listener, &reason);
+            }
+            Err(error) => return Err(listen_failure(&error)),
+        }
     }
     Ok(())
+}
+
+/// What all IMAP listeners share.
+struct ImapParts {
+    service: Arc<ImapService>,
+    pool: ConnectionPool,
+}
+
+impl ImapParts {
+    /// Returns `None` if IMAP is off, or the store cannot serve it.
+    fn new(server: &Server, settings: &Settings, services: &Services) -> Option<Self> {
+        if !settings.imap.enabled {
+            return None;
+        }
+        Some(Self {
+            service: ImapService::new(services, wiring::imap::service_options(settings))?,
+            pool: server.pool(&wiring::imap::pool_limits(settings)),
+        })
+    }
+
+    fn listen(
+        &self,
+        server: &mut Server,
+        mut spec: ListenerSpec,
+        options: cassmail_imap::Options,
+    ) -> Result<RunningListener, ListenError> {
+        let acceptor = Arc::new(ImapAcceptor {
+            imap: Arc::clone(&self.service),
+            options: ArcSwap::from_pointee(options),
+        });
+        spec.pool = Some(self.pool.clone());
+
+        server.listen(spec, &acceptor)?;
+        Ok(RunningListener::Imap(acceptor))
+    }
+}
+
+fn report_left_out(listener: &Listener, reason: &str) {
+    tracing::warn!(
+        event = event::SERVICE_ADVICE,
+        listener = listener.name,
+        "listener not started: {reason}"
+    );
 }
 
 /// The sockets and limits of a listener. Takes the listener's sockets out of `inherited`; if there
@@ -133,7 +197,7 @@ pub(crate) fn client_settings(
 /// Warns of sockets from systemd that belong to no listener. systemd keeps them open, so clients
 /// connect there and wait for a greeting that never comes.
 fn report_unclaimed(inherited: &[Inherited], settings: &Settings) {
-    let names: Vec<_> = settings.listeners.iter().map(|one| &*one.name).collect();
+    let names: Vec<_> = settings.enabled_listeners().map(|one| &*one.name).collect();
     for socket in inherited {
         if !names.contains(&&*socket.name) {
             let text = "socket from systemd matches no listener, so its clients get no answer; set \

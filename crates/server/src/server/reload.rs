@@ -14,7 +14,7 @@ use cassmail_net::Certificates;
 use cassmail_service::OAuthTokens;
 use cassmail_telemetry::{Metrics, event, logs};
 
-use super::acceptors::{Pop3Acceptor, SmtpAcceptor};
+use super::acceptors::{ImapAcceptor, Pop3Acceptor, SmtpAcceptor};
 use crate::exit::{Failure, Outcome};
 use crate::settings::{self, Override, Target};
 use crate::wiring::client_certificates::ClientCertificates;
@@ -23,7 +23,8 @@ use crate::wiring::{self, TlsAvailability};
 
 /// The settings that a reload applies, besides `listener.NAME.bare_newline`. The others need a
 /// restart.
-const RELOADABLE_SETTINGS: [&str; 11] = [
+const RELOADABLE_SETTINGS: [&str; 12] = [
+    "imap.clear_text_login",
     "log.level",
     "pop3.clear_text_login",
     "pop3.idle_timeout",
@@ -45,6 +46,7 @@ const CERTIFICATE_SETTINGS: [&str; 3] =
 pub(crate) enum RunningListener {
     Smtp(Arc<SmtpAcceptor>),
     Pop3(Arc<Pop3Acceptor>),
+    Imap(Arc<ImapAcceptor>),
 }
 
 /// The parts of the running server that a reload changes.
@@ -256,6 +258,10 @@ impl Reloader {
                 let options = wiring::pop3_options(settings, listener, tls);
                 acceptor.options.store(Arc::new(options));
             }
+            RunningListener::Imap(acceptor) => {
+                let options = wiring::imap::session_options(settings, listener, tls);
+                acceptor.options.store(Arc::new(options));
+            }
         }
     }
 
@@ -327,6 +333,7 @@ fn is_reloadable(name: &str) -> bool {
 /// `started`.
 fn effective(started: &Settings, new: &Settings) -> Settings {
     let mut settings = started.clone();
+    settings.imap.clear_text_login = new.imap.clear_text_login;
     settings.log.level.clone_from(&new.log.level);
     settings.pop3.clear_text_login = new.pop3.clear_text_login;
     settings.pop3.idle_timeout = new.pop3.idle_timeout;
@@ -370,6 +377,8 @@ mod tests {
     fn settings_reported_as_changed_take_effect() {
         for (line, name) in [
             ("[log]\nlevel = \"debug\"", "log.level"),
+            ("[imap]\nclear_text_login = true", "imap.clear_text_login"),
+            ("[imap]\nper_source = 7", "imap.per_source"),
             ("[pop3]\nclear_text_login = true", "pop3.clear_text_login"),
             ("[pop3]\nidle_timeout = \"11m\"", "pop3.idle_timeout"),
             ("[pop3]\nmax_errors = 7", "pop3.max_errors"),

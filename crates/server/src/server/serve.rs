@@ -20,7 +20,7 @@ use super::admin_ports::AdminPorts;
 use super::app_context::AppContext;
 use super::args::ServeArgs;
 use super::dev::{self, Folder, Ports};
-use super::listeners::{client_settings, listen};
+use super::listeners::{TakenImapPort, client_settings, listen};
 use super::pickup::{self, PickupThread};
 use super::process_control::{ProcessControl, ReloadRequests};
 use super::reload::{Reloadable, Reloader, watch_certificates};
@@ -76,12 +76,12 @@ async fn open_and_serve(
 ) -> Outcome {
     let mode = Mode::choose(target, &how)?;
     let mut loaded = settings::load_to_serve(target)?;
+    if let Some(kind) = &how.store {
+        loaded.settings.store.kind = parse_store_kind(kind)?;
+    }
     if let Mode::Development { ports, folder } = &mode {
         dev::check_loopback_only(&loaded.settings)?;
         dev::override_settings(&mut loaded.settings, *ports, folder, &how);
-    }
-    if let Some(kind) = &how.store {
-        loaded.settings.store.kind = parse_store_kind(kind)?;
     }
     let mut overrides = target.overrides();
     if let Some(level) = how.log {
@@ -216,6 +216,13 @@ impl Mode {
         }
     }
 
+    fn taken_imap_port(&self) -> TakenImapPort {
+        match self {
+            Self::Production => TakenImapPort::Fails,
+            Self::Development { .. } => TakenImapPort::Warns,
+        }
+    }
+
     fn missing_schema(&self) -> MissingSchema {
         match self {
             Self::Production => MissingSchema::Refuse,
@@ -297,7 +304,7 @@ async fn serve_store(
     let admin_ports =
         startup.open_admin_ports(&server, &reloadable, &process_control, acme.as_ref())?;
     let mut housekeeping = startup.spawn_housekeeping(&reloadable);
-    startup.announce();
+    startup.announce(&server);
 
     // This comes last: when clients see that the server is ready, all of the above works.
     let admin_ports = admin_ports.serve(admin_runtime);
@@ -440,6 +447,7 @@ impl<'a> Startup<'a> {
             self.mode.inherited()?,
             &self.services,
             reloadable,
+            self.mode.taken_imap_port(),
         )?;
         Ok(server)
     }
@@ -528,9 +536,10 @@ impl<'a> Startup<'a> {
     }
 
     /// Logs the start; in development mode, also prints the introduction.
-    fn announce(&self) {
+    fn announce(&self, server: &Server) {
         if let Mode::Development { ports, folder } = self.mode {
-            dev::print_introduction(*ports, folder, self.settings, &*self.opened.maintenance);
+            let store = &*self.opened.maintenance;
+            dev::print_introduction(*ports, folder, self.settings, store, server);
         }
         tracing::info!(
             event = event::SERVICE_STARTED,

@@ -3,7 +3,7 @@
 //!
 //! Read first: `services`, then the function for the crate that you look for, such as
 //! `smtp_options`. The options for sending are in `outbound.rs`, those for Cassandra in
-//! `cluster.rs`.
+//! `cluster.rs`, those for IMAP in `imap.rs`.
 
 pub(crate) mod acme;
 pub mod certificates;
@@ -14,6 +14,7 @@ pub mod copy_store;
 mod disk_space;
 mod erasure;
 mod free_memory;
+pub(crate) mod imap;
 mod inbound;
 pub mod ldap;
 pub mod mail_keys;
@@ -471,6 +472,7 @@ impl TlsAvailability {
 pub(crate) enum SessionOptions {
     Smtp(cassmail_smtp::server::Options),
     Pop3(cassmail_pop3::Options),
+    Imap(cassmail_imap::Options),
 }
 
 /// The options for the sessions of a listener.
@@ -488,6 +490,9 @@ pub(crate) fn session_options(
         }
         Role::Lmtp => smtp(cassmail_smtp::server::Options::lmtp(hostname.clone())),
         Role::Pop3 | Role::Pop3s => SessionOptions::Pop3(pop3_options(settings, listener, tls)),
+        Role::Imap | Role::Imaps => {
+            SessionOptions::Imap(imap::session_options(settings, listener, tls))
+        }
     }
 }
 

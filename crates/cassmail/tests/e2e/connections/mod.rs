@@ -5,6 +5,7 @@ mod accounts;
 mod administration;
 mod client_certificates;
 mod first_steps;
+mod imap;
 mod logs;
 mod proxy;
 mod public_port;

@@ -194,6 +194,33 @@ fn nothing_is_accepted_before_tls_even_after_a_reload() {
     }
 }
 
+/// The configuration allows passwords in clear.
+#[test]
+fn imap_takes_no_login_without_a_client_certificate() {
+    let ca = Authority::root("Clinic CA");
+    let with_imap = Configuration {
+        imap: true,
+        ..Configuration::DEFAULT
+    };
+    let clinic = Clinic::start(&with_imap, "role = 'imap'", &ca.pem(), &ca.list(&[]));
+    let login = format!("a LOGIN {BOB} {PASSWORD}\r\n");
+    let before_tls = || {
+        let mut wire = Wire::connect(clinic.port).unwrap();
+        let mut lines = LineConnection::over(&mut wire);
+        assert!(lines.say(&login, 2)[1].starts_with("a NO"));
+        lines.say("s STARTTLS\r\n", 1);
+        wire
+    };
+
+    // In TLS 1.3, the handshake of the client ends before the server has refused it.
+    let _without_certificate = before_tls().into_tls();
+    let line = clinic.server.logged("net.tls.failed", 0);
+    assert!(line.contains("reason=\"none_sent\""), "{line}");
+
+    let (wire, _) = ca.issue("bob").client().start_tls(before_tls()).unwrap();
+    assert!(LineConnection::over(wire).say(&login, 1)[0].starts_with("a OK"));
+}
+
 #[test]
 fn an_overdue_list_still_applies_and_is_reported() {
     let ca = Authority::root("Clinic CA");
