@@ -30,6 +30,7 @@ mod password;
 pub(crate) mod queue;
 pub(crate) mod quota;
 pub(crate) mod relay;
+mod reset_uids;
 pub(crate) mod retention;
 mod salvage;
 pub(crate) mod scrub;

@@ -10,7 +10,8 @@ use cassmail_store_embedded::{Diagnosis, SalvageReport, diagnose, restore_format
 /// The data that salvage cannot recover, since the message files do not contain it.
 const LOST_DATA: &str = "accounts and domains without mail, all passwords, aliases, administrators \
                     and API tokens, quotas, retention and other settings of accounts and domains, \
-                    the audit log, and the days of the trash, whose mail is listed again";
+                    the audit log, the flags and UIDs of IMAP, and the days of the trash, whose \
+                    mail is listed again";
 
 /// Salvages the store. An index that can still be opened is replaced only with `force`.
 pub(super) fn run(folder: &Path, force: bool) -> Outcome {

@@ -1,4 +1,4 @@
-//! `store`: init, check, defer, recount, backup, erase, salvage.
+//! `store`: init, check, defer, recount, backup, erase, salvage, reset-uids.
 
 use std::path::Path;
 use std::pin::pin;
@@ -94,6 +94,7 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
             data_folder::check_owner(folder)?;
             super::salvage::run(folder, force)
         }
+        StoreCommand::ResetUids => super::reset_uids::run(runtime, target),
     }
 }
 

@@ -102,6 +102,21 @@ pub async fn open_store(settings: &Settings, missing_schema: MissingSchema) -> O
     })
 }
 
+/// Opens the embedded store, changes its UIDVALIDITY, and closes it. Returns false if it has never
+/// served IMAP.
+pub async fn reset_uids(settings: &Settings) -> Outcome<bool> {
+    let opened = open_store(settings, MissingSchema::Refuse).await?;
+    let reset = match &opened.maintenance.store {
+        StoreByKind::Embedded(store) => store.reset_uids().await,
+        StoreByKind::Memory | StoreByKind::Cassandra(_) => Ok(false),
+    };
+
+    let closed = opened.store.close().await;
+    let was_reset = reset.map_err(Failure::unavailable)?;
+    closed.map_err(Failure::unavailable)?;
+    Ok(was_reset)
+}
+
 fn embedded_options(settings: &Settings) -> EmbeddedOptions {
     let embedded = &settings.embedded;
     EmbeddedOptions {
