@@ -11,6 +11,7 @@ mod encryption;
 mod end;
 mod first_login;
 mod handover;
+mod imap;
 mod import;
 mod import_aliases;
 mod inbound;
