@@ -1,11 +1,12 @@
-//! Transcripts: a file in `tests/transcripts` is an SMTP or POP3 dialogue and a test, which a
-//! postmaster can read.
+//! Transcripts: a file in `tests/transcripts` is an SMTP, POP3 or IMAP dialogue and a test, which
+//! a postmaster can read.
 //!
 //! ```text
 //! # RFC 5321 4.1.1.4. What this shows, and which pitfall it prevents.
 //! @ with submission            settings of the session, for `Scripted::begin`; at the head
 //! S: 220 *                     a line of the server; `*` is free text; bytes that are not
 //!                              printable ASCII are written \xHH, a backslash \\
+//! S: * 3 EXISTS                a first word `*` stands for itself, as in IMAP
 //! S~ done                      a whole reply of which only the class matters: done, continue,
 //!                              trylater, never (SMTP), ok, err (POP3); `listing` is all lines up
 //!                              to the lone dot
@@ -22,6 +23,7 @@
 //! @ close                      the client closes
 //! @ closed timed-out           the session has closed; the word for its ending may be left out
 //! @ stop                       the server begins its shutdown
+//! @ changed                    the handler has news, as when mail arrives during IDLE
 //! @ load high                  the load of the process: usual, high, full
 //! ```
 //!
@@ -32,8 +34,8 @@
 //! piece, byte by byte, and split in two at every byte; `@` lines are waited for. The session has
 //! to ask and send the same in all runs.
 //!
-//! Files without `!:`, `@ wait`, `@ stop` and `@ load` run against a real socket as well, as
-//! written and octet by octet, see [`run_live`].
+//! Files without `!:`, `@ wait`, `@ stop`, `@ changed` and `@ load` run against a real socket as
+//! well, as written and octet by octet, see [`run_live`].
 //!
 //! This crate is for tests only.
 //!

@@ -1,6 +1,6 @@
 //! Compares lines with what a transcript expects.
 
-/// A text in which `*` matches anything.
+/// A text in which `*` matches anything, except as the first word: so IMAP begins its responses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pattern(pub(crate) String);
 
@@ -18,8 +18,14 @@ impl Pattern {
 
     /// Whether the whole text matches.
     pub fn matches(&self, text: &str) -> bool {
-        let Some((first, rest)) = self.0.split_once('*') else {
-            return self.0 == text;
+        let untagged = if self.0.starts_with("* ") { "* " } else { "" };
+        let pattern = &self.0[untagged.len()..];
+        let Some(text) = text.strip_prefix(untagged) else {
+            return false;
+        };
+
+        let Some((first, rest)) = pattern.split_once('*') else {
+            return pattern == text;
         };
         text.strip_prefix(first)
             .is_some_and(|text| matches_after_star(rest, text))

@@ -202,6 +202,11 @@ impl<'a, S: Scripted> Performance<'a, S> {
                 self.session.stop();
                 self.settle()
             }
+            Item::Changed => {
+                self.session.tick(self.now);
+                self.session.changed();
+                self.settle()
+            }
             Item::Load(load) => {
                 self.session.tick(self.now);
                 self.session.load_changed(*load);

@@ -1,4 +1,4 @@
-//! Answers the login questions of transcripts, for both protocols.
+//! Answers the login questions of transcripts, for all protocols.
 
 use cassmail_mail::Secret;
 use cassmail_wire::sasl::scram::{ScramKeys, ScramStart};

@@ -97,6 +97,8 @@ pub(crate) enum Item {
     Close,
     Closed(Option<String>),
     Stop,
+    /// The handler has news for the session.
+    Changed,
     Load(Load),
 }
 
@@ -105,7 +107,13 @@ impl Item {
     pub(crate) fn is_barrier(&self) -> bool {
         matches!(
             self,
-            Self::Wait(_) | Self::Tls | Self::Close | Self::Closed(_) | Self::Stop | Self::Load(_)
+            Self::Wait(_)
+                | Self::Tls
+                | Self::Close
+                | Self::Closed(_)
+                | Self::Stop
+                | Self::Changed
+                | Self::Load(_)
         )
     }
 }
@@ -180,6 +188,7 @@ impl Transcript {
             Item::Answer(_) => Some("it answers for the handler"),
             Item::Wait(_) => Some("it turns the clock"),
             Item::Stop => Some("it stops the process"),
+            Item::Changed => Some("it needs another session"),
             Item::Load(_) => Some("it loads the process"),
             _ => None,
         })
@@ -286,6 +295,7 @@ fn act(rest: &str) -> Result<Item, String> {
         "close" => Item::Close,
         "closed" => Item::Closed((!argument.is_empty()).then(|| argument.to_owned())),
         "stop" => Item::Stop,
+        "changed" => Item::Changed,
         "load" => Item::Load(load(argument).ok_or("a load is usual, high or full")?),
         _ => return Err("an act is with, wait, tls, close, closed, stop or load".to_owned()),
     })
