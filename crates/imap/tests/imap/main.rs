@@ -1,0 +1,7 @@
+//! Tests of the IMAP session against a folder in memory.
+
+mod bounds;
+mod client;
+mod responses;
+mod transcripts;
+mod world;
