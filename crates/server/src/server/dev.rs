@@ -384,3 +384,33 @@ pub(crate) fn print_introduction(
         );
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn imap_is_served_on_the_loopback_unless_the_store_is_cassandra() {
+        for (cassandra, imap_listeners) in [(None, 2), (Some("127.0.0.1".to_owned()), 0)] {
+            let file = Some(("cassmail.toml", "imap.enabled = true"));
+            let mut loaded = cassmail_config::load(file, []).unwrap();
+            assert!(check_loopback_only(&loaded.settings).is_ok());
+
+            let how = ServeArgs {
+                dev: true,
+                dev_plaintext: false,
+                port_offset: 0,
+                cassandra,
+                store: None,
+                log: None,
+            };
+            let folder = Folder::Kept("data".into());
+            override_settings(&mut loaded.settings, Ports { offset: 0 }, &folder, &how);
+
+            cassmail_config::check(&loaded).unwrap();
+            let listeners = loaded.settings.listeners.iter();
+            let for_imap = listeners.filter(|listener| listener.role.is_imap());
+            assert_eq!(for_imap.count(), imap_listeners);
+        }
+    }
+}
