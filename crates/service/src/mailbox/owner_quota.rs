@@ -16,7 +16,12 @@ pub struct OwnerQuota {
 impl OwnerQuota {
     /// The limits, and how much the mailbox has if there are any.
     pub async fn usage(&self) -> StoreResult<QuotaUsage> {
-        self.quotas.quota_usage(self.receiver).await
+        let usage = self.quotas.quota_usage(self.receiver).await?;
+        if usage.used.is_none() && !usage.limits.are_none() {
+            // The store has no estimate: the quota is new, or messages were just removed.
+            return self.quotas.counted(self.receiver).await;
+        }
+        Ok(usage)
     }
 
     /// Whether a message of this size would fit now.
