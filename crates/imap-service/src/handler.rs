@@ -106,8 +106,8 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
             Answer::Copied(Box::pin(user.mailbox().copy(&uids, CopyMode::Move)).await)
         }
         Question::WithdrawCopies(pairs) => {
-            Box::pin(user.mailbox().withdraw_copies(&pairs)).await;
-            Answer::Done
+            let withdrawn = Box::pin(user.mailbox().withdraw_copies(&pairs)).await;
+            withdrawn.map_or(Answer::CopiesRemain, |()| Answer::Done)
         }
 
         Question::BeginUpload(upload) => {

@@ -55,7 +55,8 @@ pub enum Question {
     Copy(Vec<Uid>),
     /// Like [`Question::Copy`], and remove the originals afterwards.
     Move(Vec<Uid>),
-    /// Remove the copies of a COPY that has failed. Answer: [`Answer::Done`].
+    /// Remove the copies of a COPY that has failed. Answer: [`Answer::Done`] or
+    /// [`Answer::CopiesRemain`].
     WithdrawCopies(Vec<UidPair>),
     /// Begin a message for the INBOX; its pieces follow. Answer: [`Answer::UploadBegun`].
     BeginUpload(Upload),
@@ -92,6 +93,8 @@ pub enum Answer {
     Removed(Result<Option<Removed>, Refusal>),
     /// To [`Question::Copy`] and [`Question::Move`].
     Copied(Result<CopiedPortion, Refusal>),
+    /// To [`Question::WithdrawCopies`], if some of the copies may not have been removed.
+    CopiesRemain,
     /// To [`Question::BeginUpload`].
     UploadBegun(Result<(), Refusal>),
     /// To [`Question::CommitUpload`].

@@ -81,13 +81,13 @@ impl Mailbox {
 
     /// Takes back the copies of a COPY that has failed in a later portion. Those that stay after an
     /// error are only duplicates.
-    pub(crate) async fn withdraw_copies(&self, pairs: &[UidPair]) {
+    pub(crate) async fn withdraw_copies(&self, pairs: &[UidPair]) -> Result<(), Refusal> {
         for portion in pairs.chunks(MAX_WITHDRAWALS_PER_STEP) {
             let _turn = self.locks.change.lock().await;
-            if self.refresh().await.is_err() || self.withdraw(portion).await.is_err() {
-                return;
-            }
+            self.refresh().await?;
+            self.withdraw(portion).await?;
         }
+        Ok(())
     }
 
     /// Removes the copies whose originals the latest view still has. Another client may have seen a
@@ -144,6 +144,10 @@ impl Mailbox {
 
         for group in plan.chunks(MAX_CONCURRENT_COPIES) {
             let results = join_all(group.iter().map(|copy| self.copy_one(copy, quota))).await;
+            // Such a copy may still appear after the others were taken back.
+            if results.contains(&Err(Refusal::Indeterminate)) {
+                return Err(Refusal::Indeterminate);
+            }
             results.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(())

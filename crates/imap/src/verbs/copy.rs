@@ -107,15 +107,20 @@ impl Transfer {
     }
 
     fn fail(self, refusal: Refusal) -> Next {
-        let end = move || match refusal {
+        let end = |refusal| match refusal {
             Refusal::AccountGone => Next::Revoked,
             _ => messages::end(refusal.into(), Expunges::Announced),
         };
         if self.pairs.is_empty() {
-            return end();
+            return end(refusal);
         }
-        ask!(Question::WithdrawCopies(self.pairs), |Answer::Done, _| end(
-        ))
+
+        let then = move |answer, _: &mut Context<'_>| match answer {
+            Answer::CopiesRemain if refusal != Refusal::AccountGone => end(Refusal::Indeterminate),
+            Answer::CopiesRemain | Answer::Done => end(refusal),
+            _ => Next::UnexpectedAnswer,
+        };
+        Next::Ask(Question::WithdrawCopies(self.pairs), Box::new(then))
     }
 }
 
