@@ -5,9 +5,7 @@
 //! | meta | a name of [`meta`] | a position, an id, a number; behind `note.`: a small record; |
 //! |      |                    | behind `used.` and an account: how full its maildrop is; |
 //! |      |                    | behind `uid-next.` and a folder: its next UID |
-//! | maildrop | folder, message  | size as given out, imported UIDL, recipient as named; then, if |
-//! |          |                  | there is one, the size of the surrogate; see [`MaildropRow`] for |
-//! |          |                  | UID, flags and date |
+//! | maildrop | folder, message | sizes, recipient, UID and flags: see `maildrop_row.rs` |
 //! | message | message | how many owners are left, size, hash, where it is |
 //! | unproven | where the bodies of a group end | the messages that it added, and whose they are |
 //! | segment | number | how many octets of it are alive |
