@@ -453,7 +453,7 @@ pub(crate) enum AppPasswordCommand {
         #[arg(long = "for", value_name = "SERVICE")]
         service: Option<LoginService>,
     },
-    /// List app passwords: name, services besides IMAP, date of creation, whether it opens IMAP
+    /// List app passwords: name, services, date of creation
     List {
         /// Address of the account
         address: String,

@@ -213,21 +213,16 @@ fn an_app_password_is_printed_once_listed_and_removed(target: CommandTarget) {
     let listed = run(&["list", "bob@here.example"]);
     let lines: Vec<_> = listed.lines().collect();
     assert!(
-        lines[0].starts_with("her phone\tpop3 submission\t2"),
+        lines[0].starts_with("her phone\tpop3 submission imap\t2"),
         "{listed}"
     );
     assert!(lines[1].starts_with("printer\tsubmission\t2"), "{listed}");
-    assert!(lines[0].ends_with("\timap"), "{listed}");
-    assert!(lines[1].ends_with("\tnot created for imap"), "{listed}");
     assert!(lines.len() == 2 && !listed.contains(made.trim_end()));
     assert_eq!(run(&["remove", "bob@here.example", "her phone"]), "");
     run(&["add", "bob@here.example", "tablet", "--for", "imap"]);
     let listed = run(&["list", "bob@here.example"]);
     assert_eq!(listed.lines().count(), 2);
-    assert!(
-        listed.contains("\ntablet\t-\t2") && listed.ends_with("\timap\n"),
-        "{listed}"
-    );
+    assert!(listed.contains("\ntablet\timap\t2"), "{listed}");
     for (words, said) in [
         (
             ["remove", "bob@here.example", "her phone"],

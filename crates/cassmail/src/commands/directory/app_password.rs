@@ -8,10 +8,10 @@ use cassmail_admin::{Client, ClientError};
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
 use cassmail_service::login_services;
-use cassmail_store::directory::LoginService;
+use cassmail_store::directory::{ListedService, LoginService};
 
 use crate::cli::{self, AppPasswordCommand};
-use crate::commands::api::{call, parse, refused};
+use crate::commands::api::{ApiAnswer, call, parse, refused};
 use crate::commands::output::{day, print_list, word};
 
 /// Runs an `account app-password` command.
@@ -25,6 +25,9 @@ pub(super) async fn app_password(client: &Client, command: AppPasswordCommand) -
         AppPasswordCommand::List { address, json } => {
             let listed = call(client, &app_passwords::LIST, [&address], &()).await?;
             print_list(&listed, json, line);
+            if !json {
+                remark_on_imap(&listed);
+            }
         }
         AppPasswordCommand::Remove { address, name } => {
             call(client, &app_passwords::REMOVE, [&address, &name], &()).await?;
@@ -66,22 +69,35 @@ fn is_from_before_imap(error: &ClientError) -> bool {
     matches!(error, ClientError::Refused(problem) if problem.detail.contains(REFUSAL))
 }
 
-/// The line of an app password in the list. IMAP has a column of its own, since scripts read the
-/// first three.
+/// The line of an app password in the list.
 fn line(app: &AppPasswordInfo) -> String {
-    let services: Vec<_> = app.services.iter().map(word).collect();
-    let services = if services.is_empty() {
-        "-".to_owned()
-    } else {
-        services.join(" ")
-    };
-    let imap = if app.imap {
-        "imap"
-    } else {
-        "not created for imap"
-    };
+    let mut services: Vec<_> = app.services.iter().map(word).collect();
+    services.extend(app.imap.then(|| word(LoginService::Imap)));
+    format!(
+        "{}\t{}\t{}",
+        app.name,
+        services.join(" "),
+        day(app.created_at)
+    )
+}
 
-    format!("{}\t{services}\t{}\t{imap}", app.name, day(app.created_at))
+/// Says why app passwords that fetch mail do not open IMAP. It is no column, since scripts read the
+/// lines.
+fn remark_on_imap(listed: &[ApiAnswer<AppPasswordInfo>]) {
+    let lacks_imap = |app: &&ApiAnswer<AppPasswordInfo>| {
+        !app.imap && app.services.contains(&ListedService::Pop3)
+    };
+    let names: Vec<_> = listed
+        .iter()
+        .filter(lacks_imap)
+        .map(|app| app.name.as_str())
+        .collect();
+    if !names.is_empty() {
+        let names = names.join(", ");
+        print::remark(format!(
+            "not created for IMAP, which needs a new app password: {names}"
+        ));
+    }
 }
 
 /// The value on the command line that chooses a service.
