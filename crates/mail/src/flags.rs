@@ -7,8 +7,9 @@ use std::sync::Arc;
 /// Maximum number of keywords of one message.
 pub const MAX_KEYWORDS: usize = 100;
 
-/// Maximum length of a keyword in bytes. Thunderbird makes keywords of the names of its tags.
-pub const MAX_KEYWORD_LENGTH: usize = 255;
+/// Maximum length of a keyword in bytes. Thunderbird makes keywords of the names of its tags;
+/// Dovecot allows 50.
+pub const MAX_KEYWORD_LENGTH: usize = 100;
 
 /// A flag that RFC 3501 defines. `\Recent` is not kept: only one session may see it, on which
 /// equal nodes cannot agree.
@@ -197,16 +198,46 @@ impl FlagChange {
     pub fn apply(&self, before: &Flags) -> Flags {
         match self {
             Self::Replace(flags) => flags.clone(),
-            Self::Add(added) => {
-                let keywords = before.keywords().chain(added.keywords());
-                Flags::of(before.system | added.system, keywords.collect())
-            }
-            Self::Remove(removed) => {
-                let keywords = before.keywords().filter(|name| !removed.has_keyword(name));
-                Flags::of(before.system & !removed.system, keywords.collect())
-            }
+            Self::Add(added) => Flags {
+                system: before.system | added.system,
+                keywords: merge_keywords(before, added, Merge::Union),
+            },
+            Self::Remove(removed) => Flags {
+                system: before.system & !removed.system,
+                keywords: merge_keywords(before, removed, Merge::Difference),
+            },
         }
     }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Merge {
+    Union,
+    Difference,
+}
+
+/// Goes through both sorted lists once, since the writer of a store does this for many messages.
+/// The keywords of `own` keep their spelling.
+fn merge_keywords(own: &Flags, other: &Flags, merge: Merge) -> Option<Arc<str>> {
+    if other.keywords.is_none() {
+        return own.keywords.clone();
+    }
+
+    let is_union = merge == Merge::Union;
+    let mut others = other.keywords().peekable();
+    let mut merged = Vec::new();
+    for name in own.keywords() {
+        while let Some(earlier) = others.next_if(|next| compare_keywords(next, name).is_lt()) {
+            merged.extend(is_union.then_some(earlier));
+        }
+        let is_shared = others
+            .next_if(|next| next.eq_ignore_ascii_case(name))
+            .is_some();
+        merged.extend((is_union || !is_shared).then_some(name));
+    }
+    merged.extend(others.filter(|_| is_union));
+
+    (!merged.is_empty()).then(|| merged.join(" ").into())
 }
 
 fn system_flag(name: &str) -> Result<SystemFlag, FlagError> {
@@ -261,7 +292,8 @@ mod tests {
                 FlagChange::Add(flags("\\Draft WORK a")),
                 "\\Seen \\Draft a Work",
             ),
-            (FlagChange::Remove(flags("work b")), "\\Seen"),
+            (FlagChange::Add(flags("z")), "\\Seen Work z"),
+            (FlagChange::Remove(flags("work b z")), "\\Seen"),
             (FlagChange::Remove(flags("\\Seen")), "Work"),
             (FlagChange::Replace(flags("")), ""),
         ] {
