@@ -276,13 +276,6 @@ impl Share {
     /// Sets how many octets the connection holds now. Less than 2048 counts as none: idle
     /// connections hold some, too.
     pub(crate) fn hold(&mut self, octets: usize) {
-        self.count(octets);
-        if let Some(eviction) = &self.budget.eviction {
-            eviction.note(octets, self.budget.load());
-        }
-    }
-
-    fn count(&mut self, octets: usize) {
         const MIN_COUNTED_BYTES: usize = 2048;
         let octets = if octets < MIN_COUNTED_BYTES {
             0
@@ -301,6 +294,14 @@ impl Share {
         gauge.inc_by(signed(octets).saturating_sub(signed(self.buffered)));
         self.buffered = octets;
         self.budget.update_load();
+    }
+
+    /// Like [`Share::hold`], for a connection that waits for its peer, and so can be evicted.
+    pub(crate) fn hold_waiting(&mut self, octets: usize, exceeds_share: bool) {
+        self.hold(octets);
+        if let Some(eviction) = &self.budget.eviction {
+            eviction.note(octets, exceeds_share, self.budget.load());
+        }
     }
 }
 

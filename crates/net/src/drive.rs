@@ -373,7 +373,10 @@ where
                 taken = self.link.traffic.sent;
                 since = now;
             }
-            self.share.hold(self.buffered());
+            self.hold_waiting();
+            if self.link.evict_if_due() {
+                return Poll::Ready(Err(CloseReason::SlowReader));
+            }
             let timeout = self.write_timeout();
             let deadline = since
                 .after(timeout)
@@ -413,6 +416,13 @@ where
         longer.map_or(usual, |longer| longer.max(usual))
     }
 
+    /// Counts what the connection holds while it waits for its peer.
+    fn hold_waiting(&mut self) {
+        let octets = self.buffered();
+        let exceeds_share = self.handler.exceeds_share(octets);
+        self.share.hold_waiting(octets, exceeds_share);
+    }
+
     /// The octets that the connection holds in memory between two inputs.
     fn buffered(&self) -> usize {
         let inside = self
@@ -428,7 +438,7 @@ where
     async fn wait(&mut self, until: Option<Moment>) -> Event {
         self.yield_if_due().await;
         self.link.rest();
-        self.share.hold(self.buffered());
+        self.hold_waiting();
         poll_fn(|cx| self.poll_event(cx, until)).await
     }
 

@@ -106,6 +106,11 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
         Poll::Ready(Ok(()))
     }
 
+    /// Returns true if the connection holds too much to wait for its peer; it then has to end.
+    pub(crate) fn evict_if_due(&self) -> bool {
+        self.eviction.as_deref().is_some_and(Eviction::evict_if_due)
+    }
+
     /// Passes the input that has arrived to `take`; ready with its length, zero at the end of
     /// input. Fails if the connection is evicted.
     pub(crate) fn poll_receive(
@@ -113,7 +118,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> Link<IO> {
         cx: &mut Context<'_>,
         take: impl FnOnce(&[u8]),
     ) -> Poll<io::Result<usize>> {
-        if self.eviction.as_deref().is_some_and(Eviction::evict_if_due) {
+        if self.evict_if_due() {
             return Poll::Ready(Err(io::ErrorKind::OutOfMemory.into()));
         }
 

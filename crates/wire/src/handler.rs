@@ -30,6 +30,13 @@ pub trait Handler: Send {
         0
     }
 
+    /// Notes the octets that the connection holds while it waits for its peer. Returns whether its
+    /// user holds more than their share, with all their connections: such connections are closed
+    /// first when memory is short.
+    fn exceeds_share(&mut self, _octets: usize) -> bool {
+        false
+    }
+
     /// Ready, once, when the login of the session has been revoked.
     fn poll_revoked(&mut self, _cx: &mut Context<'_>) -> Poll<()> {
         Poll::Pending
