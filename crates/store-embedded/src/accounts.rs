@@ -330,7 +330,7 @@ fn remove_account(group: &mut Group<'_>, address: &Address) -> Result<(), StepEr
     }
     group.batch.remove(usage_key(id));
     group.batch.remove(uid_next_key(id.inbox()));
-    group.note_removal_of_all(id.inbox());
+    group.note_unknown_change(id.inbox());
     let leaving = account_key(Space::Leaving, id);
     group.batch.put(leaving, Vec::new());
     Ok(())

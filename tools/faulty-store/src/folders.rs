@@ -57,6 +57,10 @@ impl MailFolders for FaultyStore {
         })
     }
 
+    fn renumber(&self, folder: FolderKey, ids: Vec<MessageId>) -> StoreFuture<'_, ()> {
+        self.on_folders(Verb::Renumber, |folders| folders.renumber(folder, ids))
+    }
+
     fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
         self.on_folders(Verb::Attributes, |folders| folders.attributes(folder, id))
     }

@@ -132,6 +132,7 @@ macro_rules! for_folder_tests {
             a_message_with_a_damaged_body_stays_in_the_view,
             a_closed_store_refuses_the_verbs_of_folders,
             attributes_of_a_commit_are_durable_and_in_the_view,
+            a_renumbered_message_arrives_again_with_its_attributes,
             a_repeated_commit_keeps_the_uid_and_later_flags,
             a_change_of_flags_concerns_only_its_flags_and_messages,
             the_most_flags_that_a_message_can_have_survive_a_crash,

@@ -86,6 +86,25 @@ impl MailFolders for Embedded {
         })
     }
 
+    fn renumber(&self, folder: FolderKey, ids: Vec<MessageId>) -> StoreFuture<'_, ()> {
+        Box::pin(async move {
+            for portion in ids.chunks(MAX_UPDATES_PER_STEP) {
+                let size = size_of_val(portion);
+                let portion = portion.to_vec();
+                let step = move |group: &mut Group<'_>| {
+                    // That is rare, so the view is read again as a whole.
+                    group.note_unknown_change(folder);
+                    group.update_listed(folder, &portion, |row| {
+                        row.uid = None;
+                        Ok(())
+                    })
+                };
+                self.shared.change("renumber messages", size, step).await?;
+            }
+            Ok(())
+        })
+    }
+
     fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
         const VERB: Verb = "read the flags of a message";
         Box::pin(async move {

@@ -209,8 +209,8 @@ impl<'w> Group<'w> {
         self.subtract_live(&row.extents)
     }
 
-    /// Notes that the mailbox lists no messages afterwards, though their rows are still there.
-    pub(crate) fn note_removal_of_all(&mut self, folder: FolderKey) {
+    /// Notes that nothing which is cached of a mailbox holds afterwards, as when its account goes.
+    pub(crate) fn note_unknown_change(&mut self, folder: FolderKey) {
         self.listings.push(folder, ListingChange::Unknown);
     }
 

@@ -14,7 +14,7 @@ pub(crate) enum ListingChange {
     Updated(Vec<MessageId>),
     /// Messages were removed, with the sum of their sizes.
     Removed(BTreeSet<MessageId>, Usage),
-    /// Messages of unknown size were removed.
+    /// Anything may have changed, as when messages of unknown size were removed.
     Unknown,
 }
 

@@ -50,6 +50,13 @@ pub trait MailFolders: Send + Sync {
         timeout: Timeout,
     ) -> StoreFuture<'_, ()>;
 
+    /// Takes the UIDs of messages away, so that clients see them leave and arrive again.
+    ///
+    /// *Promise*: the next refresh gives them new UIDs; their flags and dates stay. Ids that are
+    /// not listed are no error. *Retry*: harmless. *Crash*: each message has its old UID or gets a
+    /// new one. *Cancel*: as a crash.
+    fn renumber(&self, folder: FolderKey, ids: Vec<MessageId>) -> StoreFuture<'_, ()>;
+
     /// The flags and the date of a message. It changes nothing, so a backup can be asked.
     ///
     /// *Errors*: `Missing` when the folder has no such message. *Cancel*: harmless.

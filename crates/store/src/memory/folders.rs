@@ -69,6 +69,18 @@ impl MailFolders for MemoryStore {
         })
     }
 
+    fn renumber(&self, folder: FolderKey, ids: Vec<MessageId>) -> StoreFuture<'_, ()> {
+        self.verb("renumber messages", move |data| {
+            for id in ids {
+                if let Some(listed) = data.listed.get_mut(&(folder, id)) {
+                    listed.uid = None;
+                }
+            }
+            data.announce_change(folder);
+            Ok(())
+        })
+    }
+
     fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes> {
         self.verb("read the flags of a message", move |data| {
             let listed = data.listed.get(&(folder, id)).ok_or(ErrorKind::Missing)?;

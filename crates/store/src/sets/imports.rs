@@ -97,6 +97,20 @@ pub async fn put_removed_imports(
     set.write(store, items(new)).await
 }
 
+/// Takes messages out of the [`removed_imports`] again. Durable with the answer, and harmless to
+/// repeat.
+pub async fn forget_removed_imports(
+    store: &(impl ItemSets + ?Sized),
+    account: AccountId,
+    messages: &ImportedMessages,
+) -> StoreResult<()> {
+    let mut removals = items(messages);
+    removals.values_mut().for_each(Vec::clear);
+    ItemSet::RemovedImports(account)
+        .write(store, removals)
+        .await
+}
+
 fn items(messages: &ImportedMessages) -> Items {
     messages.iter().map(|digest| digest.item()).collect()
 }

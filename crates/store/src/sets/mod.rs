@@ -7,6 +7,7 @@ mod imports;
 mod inbound_counts;
 mod inbound_rules;
 mod last_logins;
+mod refused_messages;
 mod relays;
 mod removed_aliases;
 mod sender_pattern;
@@ -25,8 +26,9 @@ pub use import_origins::{
     remove_import_origins,
 };
 pub use imports::{
-    ImportDigest, ImportedMessages, forget_imported_messages, imported_messages,
-    put_imported_messages, put_removed_imports, removed_imports, removed_imports_among,
+    ImportDigest, ImportedMessages, forget_imported_messages, forget_removed_imports,
+    imported_messages, put_imported_messages, put_removed_imports, removed_imports,
+    removed_imports_among,
 };
 pub use inbound_counts::{
     InboundCounts, expire_inbound_counts, inbound_counts, put_inbound_counts,
@@ -37,6 +39,7 @@ pub use inbound_rules::{
 pub use last_logins::{
     LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
 };
+pub use refused_messages::{put_refused_messages, refused_messages};
 pub use relays::{put_relay, relays};
 pub use removed_aliases::{RemovedAlias, SoleAccount, put_removed_alias, removed_alias};
 pub use sender_pattern::{SenderPattern, SenderPatternError};

@@ -219,6 +219,9 @@ item_sets! {
     /// An item for each imported message that was removed from a mailbox.
     RemovedImports(id: AccountId) = "removed-imports/{id}", "the imported messages"
         { is_rewritten: false, page_size: LARGE_PAGE_SIZE }
+    /// An item for each message that IMAP could not send, with the time of the last attempt.
+    RefusedMessages(id: AccountId) = "refused-messages/{id}", "the messages that IMAP has refused"
+        { is_copied: false, is_rewritten: false }
     /// An item for each imported message of a mailbox and each source that has it.
     ImportOrigins(id: AccountId) = "import-origins/{id}", "the origins of imported messages"
         { is_rewritten: false, page_size: LARGE_PAGE_SIZE }

@@ -239,3 +239,30 @@ pub async fn the_attributes_of_a_message_that_is_not_listed_are_missing(fixture:
     let attributes = folders(&*store).attributes(bob.inbox(), of_bob).await;
     assert_eq!(kind(attributes), ErrorKind::Missing);
 }
+
+/// MailFolders::renumber, Promise and Retry.
+pub async fn a_renumbered_message_arrives_again_with_its_attributes(mut fixture: Fixture) {
+    let alice = fixture.account("alice").await;
+    let attributes = uploaded("\\Seen Work");
+    let owners = vec![owner_with(alice, attributes.clone())];
+    let renumbered = fixture.deliver_to(owners, hello()).await;
+    let other = fixture.deliver(alice, hello()).await;
+    let inbox = fixture.open_inbox(alice).await;
+    let before = inbox.latest();
+
+    let store = fixture.store();
+    for _ in 0..2 {
+        let ids = vec![renumbered, fixture.mint()];
+        folders(&*store).renumber(alice.inbox(), ids).await.unwrap();
+    }
+
+    let after = inbox.refresh().await.unwrap();
+    assert_eq!(ids_of(&after), [other, renumbered]);
+    assert_eq!(after.messages()[0], before.messages()[1]);
+    assert!(after.messages()[1].uid >= before.uid_next());
+    assert_eq!(after.messages()[1].attributes, attributes);
+
+    drop(inbox);
+    fixture.crash().await;
+    assert_eq!(fixture.view(alice).await.messages(), after.messages());
+}
