@@ -12,6 +12,7 @@ use cassmail_wire::{CloseReason, Handler, Peer};
 use crate::events::SessionEvents;
 use crate::mailbox::{CopyMode, UserSession};
 use crate::service::ImapService;
+use crate::strangers::Stranger;
 
 /// Answers one IMAP session.
 pub struct ImapHandler {
@@ -19,6 +20,8 @@ pub struct ImapHandler {
     peer: Peer,
     login: SessionLogin,
     stage: Stage,
+    /// None after the login, and for a source without limits.
+    stranger: Option<Stranger>,
 }
 
 enum Stage {
@@ -53,6 +56,14 @@ impl Handler for ImapHandler {
         self.user().map_or(0, UserSession::buffered)
     }
 
+    /// A stranger has no share.
+    fn exceeds_share(&mut self, octets: usize) -> bool {
+        match &mut self.stage {
+            Stage::Admitted(user) => user.exceeds_share(octets),
+            Stage::Anonymous | Stage::Verified(_) => true,
+        }
+    }
+
     fn poll_revoked(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.login.poll_revoked(cx)
     }
@@ -77,8 +88,13 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
     match question {
         Question::Status | Question::Select => Answer::View(Box::pin(user.open_inbox()).await),
         Question::Refresh => Answer::View(user.mailbox().refresh().await),
-        Question::LatestView => Answer::View(user.mailbox().latest_view()),
+        // Each portion of a FETCH ends with one of these two.
+        Question::LatestView => {
+            user.save_refusals().await;
+            Answer::View(user.mailbox().latest_view())
+        }
         Question::NextPortion => {
+            user.save_refusals().await;
             tokio::task::yield_now().await;
             Answer::View(user.mailbox().latest_view())
         }
@@ -134,10 +150,17 @@ impl ImapHandler {
     pub(crate) fn new(service: Arc<ImapService>, peer: Peer) -> Self {
         Self {
             login: service.access.session_login(),
+            stranger: service.strangers.count(peer.source),
             service,
             peer,
             stage: Stage::Anonymous,
         }
+    }
+
+    /// Whether its source has more than `max_connections` that have not logged in, with this one.
+    pub fn has_too_many_strangers(&self, max_connections: usize) -> bool {
+        let stranger = self.stranger.as_ref();
+        stranger.is_some_and(|stranger| stranger.rank > max_connections)
     }
 
     async fn log_in(&mut self, attempt: LoginAttempt) -> Result<LoginSuccess, LoginRefusal> {
@@ -169,6 +192,7 @@ impl ImapHandler {
         }
 
         let user = UserSession::new(Arc::clone(service), peer.clone(), *session, guard);
+        self.stranger = None;
         self.stage = Stage::Admitted(Box::new(user));
         Ok(())
     }

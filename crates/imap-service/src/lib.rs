@@ -8,7 +8,7 @@
 //! | what is done before an OK to STORE or EXPUNGE? | `mailbox/changes.rs` |
 //! | what is done before an OK to APPEND? | `mailbox/upload.rs` |
 //! | what does a COPY or a MOVE leave if it fails? | `mailbox/copy.rs` |
-//! | what if a message cannot be read? | `mailbox/reading.rs` |
+//! | what if a message cannot be read? | `mailbox/reading.rs`, `mailbox/refused.rs` |
 //! | why does a long search delay nobody else? | `mailbox/search.rs` |
 //! | how many messages and keywords may a folder have? | `limits.rs` |
 //!
@@ -17,12 +17,13 @@
 //!
 //! Read first: [`ImapHandler`], then `mailbox/mod.rs`.
 
-mod account_locks;
+mod accounts;
 mod events;
 mod handler;
 mod limits;
 mod mailbox;
 mod service;
+mod strangers;
 
 pub use handler::ImapHandler;
 pub use service::{ImapOptions, ImapService};

@@ -12,9 +12,37 @@ const MAX_FOLDER_KEYWORDS: usize = 1000;
 /// Maximum size of the keywords of all messages of a folder in bytes. No quota counts them.
 const MAX_KEYWORDS_SIZE: usize = 32 * 1024 * 1024;
 
-/// Checks that a folder can take `count` more messages.
-pub(crate) fn check_messages(view: &FolderView, count: usize) -> Result<(), Refusal> {
-    if view.messages().len() + count > MAX_MESSAGES {
+/// Maximum of the messages of a folder times the sessions that have it open. Each session needs
+/// eight bytes for each message.
+const MAX_SESSION_MESSAGES: usize = 20_000_000;
+
+/// APPEND and COPY stop while the trash holds more than this multiple of the quota.
+const MAX_TRASH_FACTOR: u64 = 10;
+
+/// Bytes that the waiting connections of an account may hold together when memory is short: enough
+/// for a few large transfers at once.
+pub(crate) const HELD_BYTES_SHARE: usize = 4 * 1024 * 1024;
+
+/// Checks that this many sessions may have a folder with this many messages open. One always may.
+pub(crate) fn check_sessions(messages: usize, sessions: usize) -> Result<(), Refusal> {
+    let max_sessions = (MAX_SESSION_MESSAGES / messages.max(1)).max(1);
+    if sessions > max_sessions {
+        return Err(Refusal::Limit(FolderLimit::Sessions(max_sessions)));
+    }
+    Ok(())
+}
+
+/// Checks the size of a trash against the quota of its mailbox, both in bytes.
+pub(crate) fn check_trash(size: u64, quota: u64) -> Result<(), Refusal> {
+    if size > quota.saturating_mul(MAX_TRASH_FACTOR) {
+        return Err(Refusal::Limit(FolderLimit::Trash(MAX_TRASH_FACTOR)));
+    }
+    Ok(())
+}
+
+/// Checks that a folder may have this many messages.
+pub(crate) fn check_messages(messages: usize) -> Result<(), Refusal> {
+    if messages > MAX_MESSAGES {
         return Err(Refusal::Limit(FolderLimit::Messages(MAX_MESSAGES)));
     }
     Ok(())
@@ -38,4 +66,18 @@ pub(crate) fn check_keywords_size(view: &FolderView, growth: usize) -> Result<()
         return Err(Refusal::Limit(FolderLimit::KeywordsSize(MAX_KEYWORDS_SIZE)));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_larger_folder_has_fewer_sessions_but_always_one() {
+        assert_eq!(check_sessions(0, 100), Ok(()));
+        assert_eq!(check_sessions(200_000, 100), Ok(()));
+        let refusal = Refusal::Limit(FolderLimit::Sessions(20));
+        assert_eq!(check_sessions(MAX_MESSAGES, 21), Err(refusal));
+        assert_eq!(check_sessions(usize::MAX, 1), Ok(()));
+    }
 }

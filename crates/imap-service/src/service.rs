@@ -9,8 +9,9 @@ use cassmail_store::{StoreResult, Timeout};
 use cassmail_wire::Peer;
 use tokio::sync::{OnceCell, Semaphore};
 
-use crate::account_locks::LockTable;
+use crate::accounts::AccountTable;
 use crate::handler::ImapHandler;
+use crate::strangers::Strangers;
 
 /// Maximum number of searches that read messages at once. The others wait for their turn.
 const MAX_CONCURRENT_SEARCHES: usize = 4;
@@ -31,7 +32,8 @@ pub struct ImapOptions {
 pub struct ImapService {
     pub(crate) access: Arc<MailboxAccess>,
     pub(crate) options: ImapOptions,
-    pub(crate) locks: LockTable,
+    pub(crate) accounts: AccountTable,
+    pub(crate) strangers: Strangers,
     pub(crate) search_slots: Semaphore,
     /// Set once the store gives UIDs.
     prepared: OnceCell<()>,
@@ -44,7 +46,8 @@ impl ImapService {
         Some(Arc::new(Self {
             access: Arc::clone(&services.imap),
             options,
-            locks: LockTable::default(),
+            accounts: AccountTable::default(),
+            strangers: Strangers::default(),
             search_slots: Semaphore::new(MAX_CONCURRENT_SEARCHES),
             prepared: OnceCell::new(),
         }))

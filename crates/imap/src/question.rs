@@ -168,6 +168,8 @@ pub enum Refusal {
     TryLater,
     /// An internal error, and the change may have been made: `NO [UNAVAILABLE]`.
     Indeterminate,
+    /// The disk of the store is full, and nothing has changed: `NO [UNAVAILABLE]`.
+    StoreFull,
     /// The account has been removed: the session ends with BYE.
     AccountGone,
     /// The mailbox has no room: `NO [OVERQUOTA]`.
@@ -193,6 +195,12 @@ pub enum FolderLimit {
     /// The bytes that the keywords of all messages take.
     #[error("the keywords of a folder can take at most {0} bytes")]
     KeywordsSize(usize),
+    /// The number of sessions, which depends on the number of messages.
+    #[error("a folder of this size can have at most {0} sessions")]
+    Sessions(usize),
+    /// The size of the mail that the server keeps after its removal, as a multiple of the quota.
+    #[error("recently removed mail takes more than {0} times the quota, ask your administrator")]
+    Trash(u64),
 }
 
 /// Why a message cannot be sent.

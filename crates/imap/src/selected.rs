@@ -13,6 +13,9 @@ use cassmail_mail::{Flags, FolderView, SystemFlag, Uid};
 use crate::command::{Access, Numbering, SequenceSet};
 use crate::response::Output;
 
+/// Maximum number of keywords that a session goes on announcing although no message has them.
+const MAX_UNUSED_KEYWORDS: usize = 100;
+
 /// Whether EXPUNGE responses may be sent. They may not during FETCH, STORE and SEARCH with sequence
 /// numbers: the client may have sent another command with such numbers (RFC 3501 7.4.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -159,7 +162,8 @@ impl KnownMessages {
         }
 
         let is_known = |name: &str| self.keywords.contains_key(&name.to_ascii_lowercase());
-        if !view.keywords().all(is_known) {
+        let unused = self.keywords.len().saturating_sub(view.keywords().len());
+        if unused > MAX_UNUSED_KEYWORDS || !view.keywords().all(is_known) {
             self.take_keywords(view, output);
         }
 

@@ -4,9 +4,12 @@
 //! 2. **Change** the store, which returns when that is durable.
 //! 3. **Refresh** again, so that the session announces its own change.
 
+use std::collections::HashSet;
+
 use cassmail_imap::{FolderLimit, Refusal};
 use cassmail_mail::{
-    FlagChange, FolderMessage, FolderView, MAX_KEYWORDS, MessageId, Removed, SystemFlag, Uid,
+    FlagChange, FolderMessage, FolderView, MAX_KEYWORDS, MaildropEntry, MessageId, Removed,
+    SystemFlag, Uid,
 };
 use cassmail_service::OwnerRemoval;
 
@@ -20,7 +23,7 @@ impl Mailbox {
         uids: &[Uid],
         change: FlagChange,
     ) -> Result<Vec<FolderMessage>, Refusal> {
-        let _turn = self.locks.change.lock().await;
+        let _turn = self.account.change.lock().await;
         let view = self.refresh().await?;
         let messages = messages_of(&view, uids);
         let changed = changed_messages(&view, &messages, &change)?;
@@ -44,7 +47,7 @@ impl Mailbox {
 
     /// Removes those of the messages that have the flag `\Deleted`.
     pub(crate) async fn expunge(&self, uids: &[Uid]) -> Result<Option<Removed>, Refusal> {
-        let _turn = self.locks.change.lock().await;
+        let _turn = self.account.change.lock().await;
         let mut messages = messages_of(&*self.refresh().await?, uids);
         messages.retain(|message| message.attributes.flags.has(SystemFlag::Deleted));
 
@@ -61,7 +64,7 @@ impl Mailbox {
             return Ok(None);
         }
 
-        let entries = messages.into_iter().map(|message| message.entry).collect();
+        let entries = entries_to_remove(messages, &*self.latest_view()?);
         let removed = self
             .session
             .remove_known(&self.peer, entries, why, self.service.timeout());
@@ -101,4 +104,33 @@ fn changed_messages(
 
     limits::check_keywords_size(view, growth)?;
     Ok(changed)
+}
+
+/// The entries of messages that leave a folder. Imports and restores that overlap can store a
+/// message twice. While one copy stays, the other loses its imported ID here: otherwise it would be
+/// recorded as removed, and the next listing would remove the last copy, too.
+fn entries_to_remove(messages: Vec<FolderMessage>, view: &FolderView) -> Vec<MaildropEntry> {
+    let leaving: HashSet<_> = messages.iter().map(|message| message.uid).collect();
+    let mut entries: Vec<_> = messages.into_iter().map(|message| message.entry).collect();
+    let imported = entries
+        .iter()
+        .filter_map(|entry| entry.imported_uidl.clone());
+    let mut last_copies: HashSet<_> = imported.collect();
+    if last_copies.is_empty() {
+        return entries;
+    }
+
+    for message in view.messages() {
+        if let Some(uidl) = &message.entry.imported_uidl
+            && !leaving.contains(&message.uid)
+        {
+            last_copies.remove(uidl);
+        }
+    }
+    for entry in &mut entries {
+        entry
+            .imported_uidl
+            .take_if(|uidl| !last_copies.contains(uidl));
+    }
+    entries
 }

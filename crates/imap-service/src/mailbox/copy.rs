@@ -50,7 +50,7 @@ impl Mailbox {
         uids: &[Uid],
         mode: CopyMode,
     ) -> Result<CopiedPortion, Refusal> {
-        let _turn = self.locks.change.lock().await;
+        let _turn = self.account.change.lock().await;
         let view = self.refresh().await?;
         let (count, plan) = self.plan(&view, uids, mode)?;
         let first_new_uid = view.uid_next();
@@ -83,7 +83,7 @@ impl Mailbox {
     /// error are only duplicates.
     pub(crate) async fn withdraw_copies(&self, pairs: &[UidPair]) -> Result<(), Refusal> {
         for portion in pairs.chunks(MAX_WITHDRAWALS_PER_STEP) {
-            let _turn = self.locks.change.lock().await;
+            let _turn = self.account.change.lock().await;
             self.refresh().await?;
             self.withdraw(portion).await?;
         }
@@ -128,7 +128,7 @@ impl Mailbox {
         }
 
         if mode == CopyMode::Copy {
-            limits::check_messages(view, plan.len())?;
+            self.check_count(view, plan.len())?;
             limits::check_keywords_size(view, keywords_size)?;
         }
         Ok((count, plan))
@@ -138,7 +138,11 @@ impl Mailbox {
     async fn copy_all(&self, plan: &[PlannedCopy], mode: CopyMode) -> Result<(), Refusal> {
         let quota = self.quota().await?;
         let quota = match mode {
-            CopyMode::Copy => Some(&quota),
+            CopyMode::Copy => {
+                let size = plan.iter().map(|copy| copy.original.entry.size).sum();
+                self.check_trash(&quota, size).await?;
+                Some(&quota)
+            }
             CopyMode::Move => self.check_quota_for_move(&quota).await.map(|()| None)?,
         };
 

@@ -3,24 +3,27 @@
 mod changes;
 mod copy;
 mod reading;
+mod refused;
+mod room;
 mod search;
 mod upload;
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use cassmail_imap::{QuotaResource, QuotaState, Refusal};
-use cassmail_mail::{FolderMessage, FolderView, RejectReason, Uid};
-use cassmail_service::{MailboxSession, MailboxUnavailable, OwnerQuota, SessionGuard};
+use cassmail_imap::Refusal;
+use cassmail_mail::{FolderMessage, FolderView, MessageId, Uid};
+use cassmail_service::{MailboxSession, MailboxUnavailable, SessionGuard};
 use cassmail_store::folders::OpenFolder;
-use cassmail_store::{ErrorKind, StoreError};
+use cassmail_store::{ErrorKind, Reason, StoreError};
 use cassmail_wire::Peer;
 
 pub(crate) use self::copy::CopyMode;
 use self::reading::MessageCursor;
 use self::upload::RunningUpload;
-use crate::account_locks::AccountLocks;
+use crate::accounts::{Contribution, SharedAccount};
 use crate::events::SessionEvents;
+use crate::limits;
 use crate::service::ImapService;
 
 /// A session that has logged in.
@@ -29,6 +32,12 @@ pub(crate) struct UserSession {
     /// The message that was read last.
     cursor: Option<MessageCursor>,
     upload: Option<Box<RunningUpload>>,
+    /// The messages that could not be sent, until the store remembers them.
+    refused: Vec<MessageId>,
+    held_bytes: Contribution,
+    inbox_sessions: Contribution,
+    /// Bytes that were read since other sessions last had their turn.
+    unyielded_bytes: usize,
     _session_guard: Option<SessionGuard>,
 }
 
@@ -37,7 +46,7 @@ pub(crate) struct Mailbox {
     service: Arc<ImapService>,
     peer: Peer,
     session: MailboxSession,
-    locks: Arc<AccountLocks>,
+    account: Arc<SharedAccount>,
     /// None until the first command that needs it.
     inbox: Option<Box<dyn OpenFolder>>,
 }
@@ -50,13 +59,17 @@ impl UserSession {
         guard: Option<SessionGuard>,
     ) -> Self {
         let mailbox = Mailbox {
-            locks: service.locks.locks_of(session.user().id),
+            account: service.accounts.get(session.user().id),
             service,
             peer,
             session,
             inbox: None,
         };
         Self {
+            held_bytes: Contribution::to(&mailbox.account.held_bytes),
+            inbox_sessions: Contribution::to(&mailbox.account.inbox_sessions),
+            unyielded_bytes: 0,
+            refused: Vec::new(),
             mailbox,
             cursor: None,
             upload: None,
@@ -72,6 +85,11 @@ impl UserSession {
     pub(crate) fn buffered(&self) -> usize {
         let read = self.cursor.as_ref().map_or(0, MessageCursor::buffered);
         read + self.upload.as_deref().map_or(0, RunningUpload::buffered)
+    }
+
+    /// Implements [`Handler::exceeds_share`](cassmail_wire::Handler::exceeds_share).
+    pub(crate) fn exceeds_share(&mut self, bytes: usize) -> bool {
+        self.held_bytes.set(bytes) > limits::HELD_BYTES_SHARE
     }
 
     /// Returns the view of the INBOX, after opening it if this session has not.
@@ -97,7 +115,24 @@ impl UserSession {
                 .await
                 .map_err(|error| mailbox.refusal(&error))?;
         }
-        Ok(mailbox.inbox.insert(inbox).latest())
+
+        if let Err(error) = mailbox.renumber_repaired(&*inbox).await {
+            // The next session tries again; this one needs only a complete view.
+            mailbox.events().store_failed(&error);
+            inbox
+                .refresh()
+                .await
+                .map_err(|error| mailbox.refusal(&error))?;
+        }
+
+        let view = inbox.latest();
+        let sessions = self.inbox_sessions.set(1);
+        if let Err(refusal) = limits::check_sessions(view.messages().len(), sessions) {
+            self.inbox_sessions.set(0);
+            return Err(refusal);
+        }
+        mailbox.inbox = Some(inbox);
+        Ok(view)
     }
 }
 
@@ -128,25 +163,6 @@ impl Mailbox {
             .map_or(Poll::Pending, |inbox| inbox.poll_changed(cx))
     }
 
-    pub(crate) async fn quota_state(&self) -> Result<QuotaState, Refusal> {
-        let usage = self.quota().await?.usage().await;
-        let usage = usage.map_err(|error| self.refusal(&error))?;
-
-        let used = usage.used.unwrap_or_default();
-        let resource = |used, limit: Option<u64>| limit.map(|limit| QuotaResource { used, limit });
-        Ok(QuotaState {
-            size: resource(used.octets, usage.limits.octets),
-            messages: resource(used.messages, usage.limits.messages),
-        })
-    }
-
-    async fn quota(&self) -> Result<OwnerQuota, Refusal> {
-        self.session
-            .quota()
-            .await
-            .map_err(|error| self.refusal(&error))
-    }
-
     /// Brings a change of this session into the latest view.
     async fn refresh_after_change(&self) -> Result<Arc<FolderView>, Refusal> {
         self.refresh().await.map_err(|refusal| match refusal {
@@ -171,19 +187,13 @@ impl Mailbox {
         }
         refusal_for(error)
     }
-
-    /// Reports that the quota refuses a message.
-    fn over_quota(&self) -> Refusal {
-        let text = "message refused: the mailbox is full";
-        self.events().refused(RejectReason::MailboxFull, &text);
-        Refusal::OverQuota
-    }
 }
 
 /// What a client may know of an error of a whole folder.
 fn refusal_for(error: &StoreError) -> Refusal {
     match error.kind() {
         ErrorKind::Missing => Refusal::AccountGone,
+        ErrorKind::Unavailable(Reason::Full) => Refusal::StoreFull,
         ErrorKind::Indeterminate => Refusal::Indeterminate,
         ErrorKind::Unavailable(_) | ErrorKind::Conflict | ErrorKind::Corrupt => Refusal::TryLater,
     }

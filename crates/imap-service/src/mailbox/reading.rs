@@ -20,6 +20,9 @@ const WINDOW_SIZE: u64 = 256 * 1024;
 /// After a piece of this size, other sessions run. The store may have had it in memory.
 const LARGE_PIECE_SIZE: usize = 16 * 1024;
 
+/// Bytes that a session gets before other sessions run.
+const MAX_BYTES_PER_TURN: usize = 256 * 1024;
+
 /// Reads a message piece by piece, and fails if it is shorter than it is listed.
 pub(super) struct MessageReader {
     id: MessageId,
@@ -117,7 +120,7 @@ impl MessageCursor {
 }
 
 impl UserSession {
-    /// Reads the first piece of a range, or all of it if the message has failed before.
+    /// Reads the piece with which the text of a response begins.
     pub(crate) async fn open_message(
         &mut self,
         uid: Uid,
@@ -125,7 +128,7 @@ impl UserSession {
     ) -> Result<(), ReadRefusal> {
         let message = self.mailbox.message(uid).ok_or(ReadRefusal::Gone)?;
         if self.mailbox.session.is_unreadable(message.entry.id) {
-            self.read(uid, range.end.saturating_sub(1)).await?;
+            self.close_message();
         }
 
         self.read(uid, range.start).await?;
@@ -135,26 +138,33 @@ impl UserSession {
 
     /// Returns at least one byte of a message, from an offset on.
     pub(crate) async fn read(&mut self, uid: Uid, offset: u64) -> Result<Bytes, ReadRefusal> {
+        let piece = self.read_piece(uid, offset).await;
+        if piece == Err(ReadRefusal::Unreadable) {
+            let message = self.mailbox.message(uid);
+            self.refused.extend(message.map(|message| message.entry.id));
+        }
+        piece
+    }
+
+    async fn read_piece(&mut self, uid: Uid, offset: u64) -> Result<Bytes, ReadRefusal> {
         let cursor = self
             .cursor
             .take()
             .filter(|cursor| cursor.can_reach(uid, offset));
         let mut cursor = match cursor {
             Some(cursor) => cursor,
-            None => {
-                // A session may read thousands of small messages without ever waiting.
-                tokio::task::coop::consume_budget().await;
-                let message = self.mailbox.message(uid).ok_or(ReadRefusal::Gone)?;
-                MessageCursor {
-                    uid,
-                    reader: MessageReader::open(&self.mailbox, &message.entry).await?,
-                    window: VecDeque::new(),
-                }
-            }
+            None => self.mailbox.open_cursor(uid).await?,
         };
 
         let piece = cursor.read(&self.mailbox, offset).await?;
         self.cursor = Some(cursor);
+
+        // A command can go through the pieces of the window hundreds of times.
+        self.unyielded_bytes += piece.len();
+        if self.unyielded_bytes >= MAX_BYTES_PER_TURN {
+            self.unyielded_bytes = 0;
+            tokio::task::yield_now().await;
+        }
         Ok(piece)
     }
 
@@ -164,6 +174,30 @@ impl UserSession {
 }
 
 impl Mailbox {
+    /// Fails for a message that has failed before, unless all of it can be read now. Even its header
+    /// is refused: fetchmail would begin to deliver it, and then wait for its text for ever.
+    async fn open_cursor(&self, uid: Uid) -> Result<MessageCursor, ReadRefusal> {
+        // A session may read thousands of small messages without ever waiting.
+        tokio::task::coop::consume_budget().await;
+
+        let entry = self.message(uid).ok_or(ReadRefusal::Gone)?.entry;
+        if self.session.is_unreadable(entry.id) {
+            Box::pin(self.read_to_end(&entry)).await?;
+        }
+        Ok(MessageCursor {
+            uid,
+            reader: MessageReader::open(self, &entry).await?,
+            window: VecDeque::new(),
+        })
+    }
+
+    /// Reads a message only to learn whether it can be read.
+    pub(super) async fn read_to_end(&self, entry: &MaildropEntry) -> Result<(), ReadRefusal> {
+        let mut reader = MessageReader::open(self, entry).await?;
+        while reader.next(self).await?.is_some() {}
+        Ok(())
+    }
+
     fn read_failed(&self, id: MessageId, error: &StoreError) -> ReadRefusal {
         if error.kind() == ErrorKind::Missing {
             ReadRefusal::Gone

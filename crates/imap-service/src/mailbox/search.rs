@@ -49,7 +49,7 @@ impl Mailbox {
         uids: &[Uid],
         terms: &SearchTerms,
     ) -> Result<Vec<Option<SearchFindings>>, Refusal> {
-        let _turn = self.locks.search.lock().await;
+        let _turn = self.account.search.lock().await;
         let mut slice = Slice::begin(&self.service).await;
         let ends_at = slice.ends_at;
 

@@ -46,15 +46,17 @@ impl UserSession {
     pub(crate) async fn begin_upload(&mut self, upload: Upload) -> Result<(), Refusal> {
         let flags = &upload.attributes.flags;
         let view = self.open_inbox().await?;
-        limits::check_messages(&view, 1)?;
+        self.mailbox.check_count(&view, 1)?;
         limits::check_new_keywords(&view, flags)?;
         limits::check_keywords_size(&view, flags.keyword_text().len())?;
         drop(view);
 
         let mailbox = &self.mailbox;
-        if !mailbox.quota().await?.has_room(upload.size).await {
+        let quota = mailbox.quota().await?;
+        if !quota.has_room(upload.size).await {
             return Err(mailbox.over_quota());
         }
+        mailbox.check_trash(&quota, upload.size).await?;
 
         let id = mailbox.service.access.mint_id();
         self.upload = Some(Box::new(RunningUpload {

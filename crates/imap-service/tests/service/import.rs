@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use cassmail_faulty_store::{At, Verb};
 use cassmail_mail::{Secret, Uidl, UnixTime};
 use cassmail_service::administration::accounts::{AccountRequest, NewPassword};
 use cassmail_service::{ImportState, OldMailbox, Opening};
 use cassmail_store::directory::{AccountState, Quota};
 
 use crate::connection::let_others_work;
-use crate::node::{PASSWORD, START, TestNode, address, message};
+use crate::node::{OUTAGE, PASSWORD, START, TestNode, address, message};
 
 /// A node on which the mailbox of ann awaits its import.
 async fn with_ann() -> TestNode {
@@ -143,4 +144,38 @@ async fn a_login_is_deferred_if_the_import_takes_too_long() {
             .completion
             .starts_with("BAD ")
     );
+}
+
+#[tokio::test]
+async fn expunging_one_of_two_copies_of_an_imported_message_keeps_the_other() {
+    let node = with_ann().await;
+    assert_eq!(begin_import(&node).await, ImportState::Missing);
+    store_imported(&node, 1).await;
+    store_imported(&node, 2).await;
+    open_mailbox(&node).await;
+
+    for rest in ["* SEARCH 1", "* SEARCH"] {
+        let mut imap = node.select_as("ann").await;
+        imap.ok("STORE 1 +FLAGS \\Deleted").await;
+        imap.ok("EXPUNGE").await;
+
+        let found = node.select_as("ann").await.ok("SEARCH ALL").await;
+        assert_eq!(found.lines(), [rest]);
+    }
+    assert_ne!(begin_import(&node).await, ImportState::Missing);
+}
+
+#[tokio::test]
+async fn an_imported_message_stays_if_it_is_undeleted_after_a_failed_expunge() {
+    let node = with_imported_message().await;
+    let mut imap = node.select_as("ann").await;
+    imap.ok("STORE 1 +FLAGS \\Deleted").await;
+    node.script.restart();
+    node.script.fail(At::Nth(Verb::Remove, 1), OUTAGE);
+
+    imap.run("EXPUNGE").await.assert_no("UNAVAILABLE");
+    imap.ok("STORE 1 -FLAGS \\Deleted").await;
+
+    let found = node.select_as("ann").await.ok("SEARCH ALL").await;
+    assert_eq!(found.lines(), ["* SEARCH 1"]);
 }

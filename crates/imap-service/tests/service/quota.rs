@@ -29,7 +29,7 @@ pub(crate) async fn limit_messages(node: &TestNode, max: u64) {
     set_quota(node, change).await;
 }
 
-async fn limit_size(node: &TestNode, max: u64) {
+pub(crate) async fn limit_size(node: &TestNode, max: u64) {
     let change = QuotaChange {
         messages: None,
         octets: Some(Some(Bound::from(max))),

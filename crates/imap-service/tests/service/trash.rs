@@ -10,6 +10,7 @@ use cassmail_store_embedded::{Embedded, Options};
 
 use crate::connection::append;
 use crate::node::{TestNode, address, message};
+use crate::quota::limit_size;
 
 async fn turn_trash_on(node: &TestNode) {
     let administration = &node.services.administration;
@@ -100,4 +101,26 @@ async fn a_store_keeps_its_format_despite_a_restore_until_the_first_imap_login()
     node.select().await;
     assert!(store.format() > format);
     node.store.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn copies_stop_while_the_trash_holds_ten_times_the_quota() {
+    let node = TestNode::with_mail(&["one"]).await;
+    turn_trash_on(&node).await;
+    let quota = 3 * message("one").len() as u64;
+    limit_size(&node, quota).await;
+    let mut imap = node.select().await;
+
+    for _ in 0..50 {
+        if imap.run("COPY 1 INBOX").await.is_ok() {
+            imap.ok("STORE 2 +FLAGS \\Deleted").await;
+            imap.ok("EXPUNGE").await;
+        }
+    }
+
+    assert!((31..=35).contains(&trashed(&node).await));
+    imap.run("COPY 1 INBOX").await.assert_no("LIMIT");
+    imap.run(&append("", &message("two")))
+        .await
+        .assert_no("LIMIT");
 }

@@ -1,6 +1,7 @@
 //! Messages that are damaged or lack their key.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use cassmail_faulty_store::{At, InjectedFault, Verb};
 use cassmail_store::encryption::KeyId;
@@ -103,17 +104,50 @@ async fn damage_within_a_literal_closes_the_connection_only_the_first_time() {
 }
 
 #[tokio::test]
-async fn the_sound_beginning_of_a_damaged_message_is_served_without_clearing_it() {
+async fn the_sound_header_of_a_message_that_is_known_to_be_damaged_is_refused() {
     let (node, _) = with_large_mail().await;
     fail_only(&node, At::Nth(Verb::Next, 3), DAMAGE);
     node.select().await.run("FETCH 1 BODY[]").await;
 
     let mut imap = node.select().await;
-    let header = imap.ok("FETCH 1 BODY.PEEK[HEADER]").await;
-    assert_eq!(header.literals(), ["Subject: large\r\n\r\n"]);
-
     fail_only(&node, At::Nth(Verb::Next, 3), DAMAGE);
-    imap.run("FETCH 1 BODY[]").await.assert_no("CORRUPTION");
+    let reply = imap.run("FETCH 1 RFC822.HEADER").await;
+
+    reply.assert_no("CORRUPTION");
+    assert!(reply.literals().is_empty());
+}
+
+#[tokio::test]
+async fn a_refused_message_arrives_again_once_when_it_can_be_read() {
+    let node = TestNode::with_mail(&["one", "two"]).await;
+    let mut first = node.select().await;
+    first.ok("STORE 1 FLAGS \\Flagged").await;
+    fail_only(&node, At::Nth(Verb::Open, 1), MISSING_KEY);
+    first
+        .run("FETCH 1:2 BODY.PEEK[]")
+        .await
+        .assert_no("CORRUPTION");
+    let uids_later = async |minutes| {
+        node.clock.advance(Duration::from_mins(minutes));
+        node.select()
+            .await
+            .ok("UID SEARCH ALL")
+            .await
+            .lines()
+            .concat()
+    };
+
+    fail_only(&node, At::Every(Verb::Open), MISSING_KEY);
+    assert_eq!(uids_later(10).await, "* SEARCH 1 2");
+    node.script.restart();
+    assert_eq!(uids_later(1).await, "* SEARCH 1 2");
+    assert_eq!(uids_later(9).await, "* SEARCH 2 3");
+
+    let reply = first.ok("UID FETCH 3 (FLAGS BODY.PEEK[])").await;
+    assert_eq!(reply.literals(), [message("one")]);
+    assert_eq!(reply.count_lines_with("UID 3 FLAGS (\\Flagged)"), 1);
+    assert_eq!(reply.count_lines_with("* 1 EXPUNGE"), 1);
+    assert_eq!(uids_later(10).await, "* SEARCH 2 3");
 }
 
 #[tokio::test]

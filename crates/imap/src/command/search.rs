@@ -27,6 +27,8 @@ pub(crate) struct SearchRequest {
     /// What the numbers of the result mean.
     pub(crate) numbering: Numbering,
     pub(crate) key: SearchKey,
+    /// The number of keys of which it consists.
+    pub(crate) key_count: usize,
     /// The sets that [`SearchKey::Set`] refers to.
     pub(crate) sets: Vec<SequenceSet>,
     /// The strings that [`SearchKey::Term`] refers to.
@@ -90,6 +92,7 @@ impl Parser<'_> {
         Ok(SearchRequest {
             numbering,
             key: reader.conjunction(0)?,
+            key_count: reader.keys,
             sets: reader.sets,
             terms: reader.terms,
         })

@@ -28,7 +28,13 @@ impl SequenceSet {
         let with_numbers = |ends: &[Option<NonZeroU32>; 2]| {
             let [one, other] = ends.map(|end| end.or(NonZeroU32::new(last)));
             let [one, other] = [one?.get(), other?.get()];
-            Some(one.min(other)..=one.max(other))
+            // In `9:*`, the client means nothing after the last message that it knows.
+            let end = if ends.contains(&None) {
+                last
+            } else {
+                one.max(other)
+            };
+            Some(one.min(other)..=end)
         };
         let mut ranges: Vec<_> = self.ranges.iter().filter_map(with_numbers).collect();
 
@@ -83,7 +89,7 @@ mod tests {
     #[test]
     fn ranges_have_no_direction_and_are_joined() {
         let set = set("9:*,4:2,3,5,20:4294967295").unwrap();
-        assert_eq!(set.ranges(7), [2..=5, 7..=9, 20..=u32::MAX]);
+        assert_eq!(set.ranges(7), [2..=5, 7..=7, 20..=u32::MAX]);
         assert_eq!(set.ranges(0), [2..=5, 20..=u32::MAX]);
     }
 

@@ -89,6 +89,10 @@ impl From<Refusal> for Completion {
                 "UNAVAILABLE",
                 "internal error, the change may have been made; try again later",
             ),
+            Refusal::StoreFull => Self::no(
+                "UNAVAILABLE",
+                "the server is out of disk space, try again later",
+            ),
             Refusal::AccountGone => Self::no("NONEXISTENT", "the account has been removed"),
             Refusal::OverQuota => Self::no("OVERQUOTA", "the mailbox is full, remove some mail"),
             Refusal::Unreadable => Self::no(

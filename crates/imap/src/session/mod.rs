@@ -11,7 +11,8 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 use cassmail_wire::sasl::Channel;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, Load, Peer, ProtocolSession, Step, TlsParameters,
+    ChannelBindings, CloseReason, ConnectionRefusal, Load, Peer, ProtocolSession, Step,
+    TlsParameters,
 };
 
 use crate::capability::capabilities;
@@ -21,7 +22,7 @@ use crate::job::{Context, IdleEvent, Line, Next, State, Then};
 use crate::note::Note;
 use crate::options::Options;
 use crate::question::{Answer, Question};
-use crate::response::{Completion, Output, Status};
+use crate::response::{Completion, Output, Status, connection_refused};
 use crate::tally::{Tally, count};
 
 /// A command that has said nothing for this long sends `* OK`, so that its client does not give up.
@@ -71,6 +72,7 @@ pub struct Session {
 /// What the session does or waits for.
 enum Stage {
     Greeting,
+    Refusing,
     ReadingCommand,
     Asking(Then<Answer>),
     Answered(Then<Answer>, Box<Answer>),
@@ -142,6 +144,13 @@ impl Session {
             has_news: false,
             leaving: None,
         }
+    }
+
+    /// Makes the session greet with BYE, since its source has too many connections before their
+    /// login. Call it before the first step.
+    pub fn refuse(&mut self) {
+        self.state.notes.push(Note::TooManyStrangers);
+        self.stage = Stage::Refusing;
     }
 
     /// The counts of the session; they can be read at any time, also after its end.
@@ -238,7 +247,7 @@ impl ProtocolSession for Session {
     }
 
     fn next(&mut self, output: &mut Vec<u8>) -> ImapStep {
-        // After a flush, the session makes progress even if none of the output was taken.
+        // The driver has just had its chance to send the output.
         let mut may_flush = false;
         loop {
             if !self.state.notes.is_empty() {
@@ -283,6 +292,10 @@ impl Session {
                 let greeting = format!("* OK [{}] cassmail ready", capabilities(context));
                 context.output.line(greeting);
                 self.enter(Stage::ReadingCommand)
+            }
+            Stage::Refusing => {
+                output.extend(connection_refused(ConnectionRefusal::TooManyFromSource));
+                self.enter(Stage::Ended(CloseReason::Abuse))
             }
             Stage::Asking(then) => {
                 self.stage = Stage::Asking(then);

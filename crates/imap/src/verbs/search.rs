@@ -15,8 +15,12 @@ use crate::question::{Answer, Question};
 use crate::response::Completion;
 use crate::selected::number_of;
 
-/// Messages that are tested before other sessions have their turn.
+/// Maximum number of messages that are tested before other sessions have their turn.
 const PORTION_SIZE: usize = 1000;
+
+/// A portion also ends after this much work: each key counts once for each message, and once for
+/// each byte of its keywords.
+const MAX_PORTION_WORK: usize = 200_000;
 
 /// The day of a message without a valid field Date, as in Dovecot.
 const UNKNOWN_DAY: Date = Date::constant(1970, 1, 1);
@@ -24,6 +28,7 @@ const UNKNOWN_DAY: Date = Date::constant(1970, 1, 1);
 struct Search {
     numbering: Numbering,
     key: SearchKey,
+    key_count: usize,
     /// The positions in each set of the keys.
     sets: Vec<Vec<Range<usize>>>,
     terms: SearchTerms,
@@ -54,6 +59,7 @@ pub(super) fn search(request: SearchRequest) -> Next {
                 .map(|set| known.positions(set, known.count()))
                 .collect(),
             key: request.key,
+            key_count: request.key_count,
             terms: SearchTerms::new(&request.terms),
             untested: 0..known.count(),
             unread: VecDeque::new(),
@@ -65,11 +71,26 @@ pub(super) fn search(request: SearchRequest) -> Next {
 
 impl Search {
     fn test_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
-        let portion: Vec<_> = self.untested.by_ref().take(PORTION_SIZE).collect();
-        for position in portion {
+        let mut work = 0_usize;
+        for _ in 0..PORTION_SIZE {
+            let Some(position) = self.untested.next() else {
+                break;
+            };
             let known = context.state.known.get(position);
-            if let Some(message) = known.and_then(|known| view.get(known.uid)) {
-                self.test(position, message, None);
+            let Some(message) = known.and_then(|known| view.get(known.uid)) else {
+                continue;
+            };
+            self.test(position, message, None);
+
+            let per_key = message
+                .attributes
+                .flags
+                .keyword_text()
+                .len()
+                .saturating_add(1);
+            work = work.saturating_add(per_key.saturating_mul(self.key_count));
+            if work >= MAX_PORTION_WORK {
+                break;
             }
         }
         self.read_texts(context)

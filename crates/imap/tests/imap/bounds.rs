@@ -1,7 +1,7 @@
-//! Large input, large folders and large messages take bounded memory, and a bounded number of steps.
+//! Large input, folders and messages take bounded memory, and a bounded number of steps.
 
 use cassmail_imap::Limits;
-use cassmail_mail::{FlagChange, SystemFlag, Uid};
+use cassmail_mail::{FlagChange, Flags, MAX_KEYWORD_LENGTH, MAX_KEYWORDS, SystemFlag, Uid};
 use cassmail_wire::ProtocolSession;
 
 use crate::client::{Exchange, connect, select, send};
@@ -182,5 +182,44 @@ fn a_chain_of_100_ors_is_searched_and_endless_nesting_is_refused() {
     for key in ["(", "NOT ", "OR ", "ALL ", "BODY x "] {
         let answer = search(key.repeat(100_000) + "ALL");
         assert!(answer.starts_with("t BAD [LIMIT]"), "{key}: {answer}");
+    }
+}
+
+/// Flags with as many and as long keywords as a message may have; `salt` makes them differ.
+fn largest_flags(salt: usize) -> Flags {
+    let name = |number| format!("{:x<MAX_KEYWORD_LENGTH$}", format!("k{salt}-{number}-"));
+    let names: Vec<_> = (0..MAX_KEYWORDS).map(name).collect();
+    Flags::from_names(names.iter().map(String::as_str)).unwrap()
+}
+
+#[test]
+fn an_expensive_search_lets_others_run_after_each_message() {
+    let mut world = World::new();
+    let uids: Vec<_> = (0..10)
+        .map(|_| world.deliver("Subject: x\r\n\r\n"))
+        .collect();
+    world.change_flags(&uids, &FlagChange::Add(largest_flags(0)));
+    let mut session = select(&mut world);
+
+    let command = format!("t SEARCH {}ALL\r\n", "UNKEYWORD z ".repeat(50));
+    let exchange = send(&mut session, &mut world, command.as_bytes());
+    assert!(
+        exchange
+            .text()
+            .starts_with("* SEARCH 1 2 3 4 5 6 7 8 9 10\r\n")
+    );
+    assert!(exchange.questions > uids.len());
+}
+
+#[test]
+fn a_session_forgets_keywords_that_no_message_has_any_more() {
+    let mut world = World::new();
+    world.deliver("Subject: x\r\n\r\n");
+    let mut session = select(&mut world);
+
+    for round in 0..20 {
+        let command = format!("t STORE 1 FLAGS.SILENT ({})\r\n", largest_flags(round));
+        let exchange = send(&mut session, &mut world, command.as_bytes());
+        assert!(exchange.output.len() < 10 * command.len(), "round {round}");
     }
 }

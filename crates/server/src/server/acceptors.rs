@@ -94,8 +94,14 @@ impl Acceptor for ImapAcceptor {
         if !self.imap.can_offer_scram() {
             Arc::make_mut(&mut options).sasl.scram = ScramOffer::Absent;
         }
-        let session = cassmail_imap::Session::new(options, &peer);
-        (session, self.imap.handler(peer))
+        let max_strangers = options.limits.connections_before_login;
+        let mut session = cassmail_imap::Session::new(options, &peer);
+
+        let handler = self.imap.handler(peer);
+        if handler.has_too_many_strangers(max_strangers) {
+            session.refuse();
+        }
+        (session, handler)
     }
 
     fn refuse(&self, why: ConnectionRefusal) -> Vec<u8> {

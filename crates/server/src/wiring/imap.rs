@@ -29,6 +29,7 @@ pub(crate) fn session_options(
         sasl: sasl_offer(settings),
         max_message_size: settings.smtp.max_message_size.0,
         limits: Limits {
+            connections_before_login: settings.limits.per_source as usize,
             login_under_load: settings.limits.patience_under_load.0,
             ..Limits::default()
         },

@@ -130,6 +130,10 @@ impl Mailboxes {
 
         let removed = listing.remove(&ids, removal, timeout).await;
         self.quotas.distrust(account);
+        if removed.is_err() {
+            // The session goes on, and its user may decide to keep the messages.
+            let _ = listing.imports.unrecord(&*self.store, account).await;
+        }
         removed
     }
 

@@ -24,6 +24,11 @@ impl OwnerQuota {
         Ok(usage)
     }
 
+    /// The limit of the mailbox in bytes; none if it has none.
+    pub fn max_size(&self) -> Option<u64> {
+        self.quotas.limits(self.receiver.quota).octets
+    }
+
     /// Whether a message of this size would fit now.
     pub async fn has_room(&self, size: u64) -> bool {
         self.quotas.room(&[self.receiver], size).await.is_ok()

@@ -8,7 +8,8 @@ use std::collections::HashSet;
 
 use cassmail_mail::{AccountId, MaildropEntry, MessageId};
 use cassmail_store::sets::{
-    ImportDigest, ImportedMessages, put_removed_imports, removed_imports_among,
+    ImportDigest, ImportedMessages, forget_removed_imports, put_removed_imports,
+    removed_imports_among,
 };
 use cassmail_store::{ErrorKind, Reason, Store, StoreResult};
 
@@ -41,6 +42,13 @@ impl ListedImports {
             Err(error) if error.kind() == ErrorKind::Unavailable(Reason::Full) => Ok(removed),
             written => written.map(|()| removed),
         }
+    }
+
+    /// Takes the record of all these messages back, after their removal has failed. Those that are
+    /// gone nevertheless can come back with an import.
+    pub(super) async fn unrecord(&self, store: &dyn Store, account: AccountId) -> StoreResult<()> {
+        let recorded = self.0.iter().map(|&(_, digest)| digest).collect();
+        forget_removed_imports(store, account, &recorded).await
     }
 
     /// Drops messages whose removal is recorded, so that they are not recorded again.

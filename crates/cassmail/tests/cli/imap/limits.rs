@@ -73,6 +73,43 @@ fn unfinished_commands_are_evicted_and_put_no_load_on_other_protocols() {
 }
 
 #[test]
+fn connections_without_a_login_have_the_limit_of_other_protocols() {
+    let mut server = with_bob("limits.per_source = 2");
+    let _phones = [(); 3].map(|()| Client::logged_in(&mut server));
+    let mut strangers = [(); 2].map(|()| Client::connect(&mut server, "imap"));
+
+    let greeting = Client::connect(&mut server, "imap").greeting;
+    assert!(greeting.starts_with("* BYE"), "{greeting}");
+    server.log_with("connections without a login");
+
+    assert!(strangers[0].log_in(PASSWORD).contains("a OK"));
+    Client::logged_in(&mut server);
+}
+
+#[test]
+fn an_account_that_does_not_read_loses_its_own_connections_before_the_pool_is_full() {
+    let mut server = with_bob("limits.octets_in_flight = '16 MiB'");
+    let mut uploader = Client::logged_in(&mut server);
+    let size = 12 << 20;
+    let upload = format!("APPEND INBOX {{{size}+}}\r\n{}", "x".repeat(size));
+    assert!(uploader.command(&upload).contains("a OK"));
+
+    let fetch = format!("a UID FETCH {}1:* BODY.PEEK[]\r\n", "1,".repeat(200_000));
+    let mut readers = Vec::new();
+    for _ in 0..20 {
+        let mut reader = Client::logged_in(&mut server);
+        reader.command("EXAMINE INBOX");
+        // The server may close the connection before it has read everything.
+        let _ = reader.stream.get_mut().write_all(fetch.as_bytes());
+        readers.push(reader);
+    }
+
+    let log = server.log_with("net.connection.evicted");
+    assert!(!log.contains("load=\"full\""), "{log}");
+    assert!(uploader.command("NOOP").contains("a OK"));
+}
+
+#[test]
 fn a_shutdown_ends_idle_sessions_with_bye() {
     let mut server = with_bob("");
     let mut phone = Client::logged_in(&mut server);
