@@ -18,19 +18,28 @@ pub(crate) struct ListRequest {
 impl Parser<'_> {
     pub(super) fn list_request(&mut self) -> Parsed<ListRequest> {
         let mut request = ListRequest::default();
-        if self.space()?.peek() == Some(b'(') {
+        let has_selection = self.space()?.peek() == Some(b'(');
+        if has_selection {
             self.selection_options(&mut request)?;
             self.space()?;
         }
 
         request.reference = self.astring()?;
-        request.patterns = match self.space()?.peek() {
-            Some(b'(') => self.list(Self::pattern)?,
-            _ => vec![self.pattern()?],
+        let has_pattern_list = self.space()?.peek() == Some(b'(');
+        request.patterns = if has_pattern_list {
+            self.list(Self::pattern)?
+        } else {
+            vec![self.pattern()?]
         };
 
-        if self.skip(b' ') && self.skip_word("RETURN") {
+        let has_return = self.skip(b' ') && self.skip_word("RETURN");
+        if has_return {
             self.space()?.return_options(&mut request)?;
+        }
+
+        // RFC 5258 3: in an extended LIST, an empty pattern does not ask for the separator.
+        if has_selection || has_pattern_list || has_return {
+            request.patterns.retain(|pattern| !pattern.is_empty());
         }
         Ok(request)
     }
