@@ -8,7 +8,6 @@ use crate::job::{Context, Line, Next, ask};
 use crate::note::Note;
 use crate::question::{Answer, Appended, Question, Upload};
 use crate::response::Completion;
-use crate::selected::Expunges;
 use crate::tally::count;
 
 /// Refuses what it can before the client sends the message.
@@ -66,8 +65,5 @@ fn acknowledge(appended: &Appended, context: &mut Context<'_>) -> Next {
     if let Some((validity, uid)) = appended.uid {
         completion = completion.with_code(format!("APPENDUID {validity} {uid}"));
     }
-    match context.state.access {
-        Some(_) => messages::end(completion, Expunges::Announced),
-        None => Next::Done(completion),
-    }
+    messages::end_in_any_state(completion, context)
 }

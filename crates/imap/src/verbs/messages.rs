@@ -68,6 +68,14 @@ pub(super) fn end(completion: Completion, expunges: Expunges) -> Next {
     })
 }
 
+/// Ends a command that needs no selected folder. If there is one, its changes are announced.
+pub(super) fn end_in_any_state(completion: Completion, context: &Context<'_>) -> Next {
+    match context.state.access {
+        Some(_) => end(completion, Expunges::Announced),
+        None => Next::Done(completion),
+    }
+}
+
 /// The result of a command that has left out messages which another session has removed. The code
 /// asks a client that uses sequence numbers for a NOOP (RFC 5530 3).
 pub(super) fn completion_with_removals(completion: Completion, numbering: Numbering) -> Completion {

@@ -2,6 +2,7 @@
 
 use cassmail_mail::{FolderMessage, FolderView, SystemFlag};
 
+use super::messages;
 use crate::command::{Access, FolderName, StatusItem};
 use crate::job::{Context, Next, ask, ask_for_view};
 use crate::question::{Answer, Question};
@@ -56,7 +57,9 @@ pub(super) fn status(name: &FolderName, items: Vec<StatusItem>) -> Next {
         context
             .output
             .line(format_args!("* STATUS INBOX ({values})"));
-        Next::ok("status sent")
+
+        // RFC 3501 5.2: a change of the selected folder is announced once it has been seen.
+        messages::end_in_any_state(Completion::ok("status sent"), context)
     })
 }
 
