@@ -27,7 +27,8 @@ pub(crate) fn session_options(
             ClearTextLogin::Refused
         },
         sasl: sasl_offer(settings),
-        max_message_size: settings.smtp.max_message_size.0,
+        // The numbers of IMAP have 32 bits, and the setting can be 4 GiB (RFC 7889 5).
+        max_message_size: settings.smtp.max_message_size.0.min(u32::MAX.into()),
         limits: Limits {
             connections_before_login: settings.limits.per_source as usize,
             login_under_load: settings.limits.patience_under_load.0,
