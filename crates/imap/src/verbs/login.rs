@@ -29,7 +29,12 @@ pub(super) fn refuse_in_clear(context: &mut Context<'_>) -> Next {
     count_refusal(Completion::no("PRIVACYREQUIRED", text), context)
 }
 
-pub(super) fn log_in(attempt: LoginAttempt) -> Next {
+/// RFC 3501 6.2.3.
+pub(super) fn log_in(attempt: LoginAttempt, context: &mut Context<'_>) -> Next {
+    // To a handler, an empty name means that a token names the user.
+    if attempt.user.is_empty() {
+        return refuse(LoginRefusal::Wrong, context);
+    }
     verify(attempt, Conclusion::AtOnce)
 }
 

@@ -70,6 +70,7 @@ fn in_any_state(command: &AnyCommand, context: &mut Context<'_>) -> Next {
             context.output.line("* ID (\"name\" \"cassmail\")");
             Next::ok("identified")
         }
+        // RFC 3501 6.1.3.
         AnyCommand::Logout => {
             context.output.line("* BYE logging out");
             Next::Last(Completion::ok("logged out"), CloseReason::Quit)
@@ -83,7 +84,7 @@ fn before_login(command: LoginCommand, context: &mut Context<'_>) -> Next {
     match command {
         LoginCommand::StartTls => login::start_tls(context),
         _ if !context.may_log_in() => login::refuse_in_clear(context),
-        LoginCommand::Login(attempt) => login::log_in(attempt),
+        LoginCommand::Login(attempt) => login::log_in(attempt, context),
         LoginCommand::Authenticate(name, initial) => {
             login::authenticate(&name, initial.as_ref(), context)
         }
