@@ -28,6 +28,8 @@ fn seeds() -> Vec<Vec<u8>> {
     let id = [7_u8; 16];
     let row = [&[2, 5][..], &id, &[1, 64, 100, 1, 0x80, 1, 50]].concat();
     let maildrop = [&[100, 3][..], b"old", &[16], b"bob@here.example"].concat();
+    // A surrogate and a date are present; then the UID, two system flags, keywords and the date.
+    let flagged = [&maildrop[..], &[90, 3, 7, 9, 6], b"$A Tag", &[0xff; 8]].concat();
     let added = [&id[..], &[1], &id, &id, &[2], &id, &id].concat();
     let owner = [&id[..], &[16], b"bob@here.example", &[3], b"old"].concat();
     let head = [
@@ -82,6 +84,7 @@ fn seeds() -> Vec<Vec<u8>> {
         let rows = [
             &row[..],
             &maildrop,
+            &flagged,
             &added,
             &queued,
             &entry,
@@ -120,5 +123,12 @@ mod tests {
             });
             assert!(decodes, "{format:?}");
         }
+    }
+
+    #[test]
+    fn a_seed_has_the_fields_of_imap() {
+        let decode = |seed: Vec<u8>| describe(StoredFormat::MaildropRow, &seed[1..]);
+        let mut rows = seeds().into_iter().filter_map(decode);
+        assert!(rows.any(|row| row.text.contains("Uid(7)") && row.text.contains("InternalDate")));
     }
 }
