@@ -33,7 +33,7 @@ pub(crate) fn client_transcripts(protocol: &str) -> Vec<Transcript> {
 
 /// The text of the transcript files.
 pub(crate) fn transcript_files() -> Vec<Vec<u8>> {
-    ["smtp", "pop3"]
+    ["smtp", "pop3", "imap"]
         .into_iter()
         .flat_map(transcripts)
         .chain(["smtp", "pop3"].into_iter().flat_map(client_transcripts))

@@ -236,6 +236,7 @@ const RULES: &[(&str, &[&str], &[&str])] = &[
             "wire",
             "smtp",
             "pop3",
+            "imap",
             "store",
             "store-cassandra",
             "store-embedded",

@@ -18,28 +18,31 @@ pub(super) const TARGET: Target = Target {
     about: "structures, sections and searches of messages, cut anywhere",
     run,
     seeds: messages,
-    words: &[
-        b"\r\n",
-        b"\r\n ",
-        b"\r\n\r\n",
-        b"\r\n--b\r\n",
-        b"\r\n--b--\r\n",
-        b"Content-Type: multipart/mixed; boundary=b\r\n",
-        b"Content-Type: multipart/digest; boundary=bb\r\n",
-        b"Content-Type: message/rfc822\r\n",
-        b"Content-Transfer-Encoding: base64\r\n",
-        b"Content-Transfer-Encoding: quoted-printable\r\n",
-        b"; charset=utf-16",
-        b"; charset=iso-2022-jp",
-        b"; name*0*=utf-8''%C3",
-        b"; name*1=%",
-        b"To: g: \"a\" <@r:b@c>, d@e (f);",
-        b"Date: 1 Feb 20",
-        b"=?utf-8?q?=C3=BC?=",
-        b"=\r\n",
-        b"\0",
-    ],
+    words: WORDS,
 };
+
+/// Pieces of the syntax of MIME and of addresses.
+pub(super) const WORDS: &[&[u8]] = &[
+    b"\r\n",
+    b"\r\n ",
+    b"\r\n\r\n",
+    b"\r\n--b\r\n",
+    b"\r\n--b--\r\n",
+    b"Content-Type: multipart/mixed; boundary=b\r\n",
+    b"Content-Type: multipart/digest; boundary=bb\r\n",
+    b"Content-Type: message/rfc822\r\n",
+    b"Content-Transfer-Encoding: base64\r\n",
+    b"Content-Transfer-Encoding: quoted-printable\r\n",
+    b"; charset=utf-16",
+    b"; charset=iso-2022-jp",
+    b"; name*0*=utf-8''%C3",
+    b"; name*1=%",
+    b"To: g: \"a\" <@r:b@c>, d@e (f);",
+    b"Date: 1 Feb 20",
+    b"=?utf-8?q?=C3=BC?=",
+    b"=\r\n",
+    b"\0",
+];
 
 fn run(data: &[u8]) {
     let structure = read(&[data]);

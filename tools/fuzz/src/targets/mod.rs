@@ -8,6 +8,10 @@ mod dkim;
 mod dots;
 mod embedded_records;
 mod headers;
+mod imap;
+mod imap_folder;
+mod imap_responses;
+mod imap_world;
 mod inbound;
 mod key_files;
 mod ldap_messages;
@@ -15,6 +19,7 @@ mod line_repairs;
 mod lines;
 mod lmtp;
 mod mailbox_files;
+mod mime;
 mod password_hashes;
 mod plain_text;
 mod pop3;
@@ -53,7 +58,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 36] = [
+pub const TARGETS: [Target; 39] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -61,6 +66,8 @@ pub const TARGETS: [Target; 36] = [
     smtp_client::TARGET,
     pop3::SESSION,
     pop3_client::TARGET,
+    imap::SESSION,
+    imap::MESSAGES,
     sasl_exchange::TARGET,
     tokens::TARGET,
     sts_policies::TARGET,
@@ -81,6 +88,7 @@ pub const TARGETS: [Target; 36] = [
     embedded_records::TARGET,
     cassandra_records::TARGET,
     headers::TARGET,
+    mime::TARGET,
     line_repairs::TARGET,
     sendmail::TARGET,
     sender_auth::TARGET,

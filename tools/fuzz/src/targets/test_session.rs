@@ -25,6 +25,8 @@ pub(super) struct TestSession<W: World> {
     pub(super) world: W,
     /// All output so far.
     pub(super) sent: Vec<u8>,
+    /// The most bytes of output that have waited to be sent.
+    pub(super) largest_output: usize,
     pub(super) rest: SessionState,
 }
 
@@ -58,6 +60,7 @@ impl<W: World> TestSession<W> {
             session,
             world,
             sent: Vec::new(),
+            largest_output: 0,
             rest: SessionState::Peer(Moment::default()),
         };
         test_session.settle();
@@ -78,6 +81,7 @@ impl<W: World> TestSession<W> {
         for _ in 0..MAX_STEPS {
             let step = self.session.next(&mut output);
             assert!(output.len() <= MAX_OUTPUT_SIZE, "output is bounded");
+            self.largest_output = self.largest_output.max(output.len());
             match step {
                 Step::Flush => self.sent.append(&mut output),
                 Step::Ask(question) => {
