@@ -1,4 +1,4 @@
-//! The capabilities that a session announces (RFC 3501 7.2.1).
+//! The capabilities that a session announces (RFC 3501 6.1.1, 7.2.1).
 
 use cassmail_wire::sasl::Channel;
 
@@ -12,9 +12,9 @@ const EXTENSIONS: [&str; 13] = [
     "SASL-IR",       // RFC 4959
     "ID",            // RFC 2971
     "IDLE",          // RFC 2177
-    "NAMESPACE",     // RFC 2342
+    "NAMESPACE",     // RFC 2342 4
     "UNSELECT",      // RFC 3691
-    "CHILDREN",      // RFC 3348
+    "CHILDREN",      // RFC 3348 3
     "UIDPLUS",       // RFC 4315
     "MOVE",          // RFC 6851
     "LIST-EXTENDED", // RFC 5258

@@ -155,7 +155,7 @@ impl KnownMessages {
         }
     }
 
-    /// Announces the messages and the keywords that a view has in addition.
+    /// Announces the messages and the keywords that a view has in addition (RFC 3501 7.3.1).
     pub(crate) fn announce_new(&mut self, view: &FolderView, output: &mut Output<'_>) {
         if self.added_version == Some(view.version()) {
             return;

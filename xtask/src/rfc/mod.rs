@@ -28,7 +28,12 @@ pub(crate) fn coverage() -> Result<String> {
     faults.extend(tables.iter().flat_map(table::reason_faults));
     faults.extend(mentions.unknown(&tables, &others));
     if faults.is_empty() {
-        return Ok(page::write(&tables, &table::read_without_rfc()?));
+        let without_rfc = table::read_without_rfc()?;
+        return Ok(page::write(
+            &tables,
+            &without_rfc,
+            &table::read_not_offered()?,
+        ));
     }
     bail!("docs/rfc does not fit the sources:\n{}", faults.join("\n"))
 }
@@ -111,7 +116,9 @@ mod tests {
 
     #[test]
     fn the_page_counts_all_sections_and_lists_those_that_are_not_yes() {
-        let page = |state, reason| page::write(&[table(state, reason)], &BTreeMap::new());
+        let page = |state, reason| {
+            page::write(&[table(state, reason)], &BTreeMap::new(), &BTreeMap::new())
+        };
         let implemented = page(State::Yes, "");
         assert!(
             implemented.contains("| [1939](../rfc/1939.toml) | POP3 | POP3 | 1 |  |  |  |  |\n")

@@ -8,7 +8,7 @@ use super::table::{State, Table};
 const HEAD: &str = "\
 # RFC coverage
 
-This page covers SMTP, POP3, and their logins and TLS. cassmail also implements
+This page covers SMTP, POP3, IMAP, and their logins and TLS. cassmail also implements
 [SPF, DKIM and DMARC](../manual/incoming-mail.md), and is a client of
 [ACME](../manual/certificates.md) and [LDAP](../manual/ldap.md). Their RFCs are not tracked by
 section; [`others.toml`](../rfc/others.toml) lists them with the other RFCs that the sources cite.
@@ -32,13 +32,24 @@ const HEADINGS: [(State, &str); 4] = [
     (State::Informative, "Informative sections"),
 ];
 
-/// Writes the page. `without_rfc` has name, status and remark of extensions that no RFC defines.
-pub(super) fn write(tables: &[Table], without_rfc: &BTreeMap<String, [String; 2]>) -> String {
+/// Writes the page. `without_rfc` has name, status and remark of extensions that no RFC defines;
+/// `not_offered` has the extensions of IMAP that are left out, with the reason.
+pub(super) fn write(
+    tables: &[Table],
+    without_rfc: &BTreeMap<String, [String; 2]>,
+    not_offered: &BTreeMap<String, String>,
+) -> String {
     let mut page = HEAD.to_owned();
     summarize(&mut page, tables);
     page.push_str("\n## Extensions without an RFC\n\n| name | status |\n|---|---|\n");
     for (name, [state, remark]) in without_rfc {
         let _ = writeln!(page, "| {name} | {state}: {remark} |");
+    }
+    page.push_str(
+        "\n## Extensions of IMAP that are not offered\n\n| names | reason |\n|---|---|\n",
+    );
+    for (names, reason) in not_offered {
+        let _ = writeln!(page, "| {names} | {reason} |");
     }
     for (state, heading) in HEADINGS {
         let rows = rows(tables, state);

@@ -26,7 +26,8 @@ pub(super) struct Table {
 pub(super) enum Part {
     Smtp,
     Pop3,
-    Both,
+    Imap,
+    All,
 }
 
 impl Part {
@@ -34,7 +35,8 @@ impl Part {
         match self {
             Self::Smtp => "SMTP",
             Self::Pop3 => "POP3",
-            Self::Both => "both",
+            Self::Imap => "IMAP",
+            Self::All => "all",
         }
     }
 }
@@ -152,6 +154,12 @@ pub(super) fn read_others() -> Result<BTreeMap<u32, String>> {
 /// Extensions that no RFC defines: name, state and remark.
 pub(super) fn read_without_rfc() -> Result<BTreeMap<String, [String; 2]>> {
     let text = fs::read_to_string(root().join(FOLDER).join("without-rfc.toml"))?;
+    Ok(toml::from_str(&text)?)
+}
+
+/// Extensions of IMAP that are not offered: names and reason.
+pub(super) fn read_not_offered() -> Result<BTreeMap<String, String>> {
+    let text = fs::read_to_string(root().join(FOLDER).join("not-offered.toml"))?;
     Ok(toml::from_str(&text)?)
 }
 

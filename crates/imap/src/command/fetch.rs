@@ -32,6 +32,7 @@ pub(crate) enum FetchItem {
     Uid,
     Flags,
     InternalDate,
+    /// RFC 3501 2.3.4.
     Size,
     Envelope,
     /// The structure without its extension data.
@@ -74,7 +75,7 @@ impl FetchItems {
         }
     }
 
-    /// Adds one of the items that have the names of RFC 822.
+    /// Adds one of the items whose names begin with `RFC822`.
     fn add_named_section(&mut self, label: String, kind: SectionKind) {
         let path = Vec::new();
         self.add_section(SectionFetch {

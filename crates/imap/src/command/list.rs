@@ -76,6 +76,7 @@ impl Parser<'_> {
         Ok(())
     }
 
+    /// RFC 5258 3.2.
     fn return_options(&mut self, request: &mut ListRequest) -> Parsed<()> {
         const OPTION: &str = "SUBSCRIBED, CHILDREN or SPECIAL-USE";
         for option in self.list(|parser| parser.word(OPTION))? {

@@ -8,7 +8,7 @@ use cassmail_mail::FlagError;
 use crate::command::CommandError;
 use crate::question::Refusal;
 
-/// The result of a command.
+/// The result of a command (RFC 3501 7.1.1, 7.1.2, 7.1.3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Status {
     Ok,
@@ -73,7 +73,7 @@ impl From<CommandError> for Completion {
             CommandError::Flag(FlagError::KeywordTooLong | FlagError::TooManyKeywords) => {
                 Self::no("LIMIT", text)
             }
-            // RFC 7888 5.
+            // RFC 7888 4; the code is that of RFC 4469.
             CommandError::TooLong(_) => Self::new(Status::Bad, text).with_code("TOOBIG"),
             CommandError::TooMany(..) => Self::new(Status::Bad, text).with_code("LIMIT"),
             _ => Self::new(Status::Bad, text),

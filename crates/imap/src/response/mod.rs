@@ -13,7 +13,7 @@ pub(crate) use self::completion::{Completion, Status};
 pub(crate) use self::structure::Extensions;
 use crate::command::{MONTHS, utc};
 
-/// Stands for NUL, which no literal may contain (RFC 3501 9). Sizes and offsets stay as they are.
+/// Stands for NUL, which no literal may contain (RFC 3501 4.3.1). Sizes and offsets stay the same.
 const NUL_REPLACEMENT: u8 = 0x80;
 
 /// The output of a session.

@@ -1,6 +1,8 @@
-//! Runs one IMAP session: reads commands, runs their steps, and ends them with a tagged response.
+//! Runs one IMAP session: reads commands, runs their steps, and ends them with a tagged response
+//! (RFC 3501 2.2.2).
 //!
-//! One command runs at a time, so commands that arrive together are answered in order.
+//! One command runs at a time, so commands that arrive together are answered in order
+//! (RFC 3501 5.5).
 
 mod reading;
 

@@ -21,6 +21,7 @@ pub(super) fn append(name: &FolderName, upload: Upload, context: &mut Context<'_
         return Next::Done(Completion::no("CANNOT", "the message is empty"));
     }
     if upload.size > max_size {
+        // RFC 7889 4.
         context.state.notes.push(Note::MessageTooLarge(upload.size));
         let text = format!("a message can have at most {max_size} bytes");
         return Next::Done(Completion::no("TOOBIG", text));

@@ -1,4 +1,4 @@
-//! COPY and MOVE (RFC 3501 6.4.7, RFC 6851 3), with the UIDs of the copies (RFC 4315 3).
+//! COPY and MOVE (RFC 3501 6.4.7, RFC 6851 3.3), with the UIDs of the copies (RFC 4315 3).
 //!
 //! Both work in portions. A COPY that fails takes its copies back. A MOVE keeps the portions that
 //! it has finished, so each message is in one of the two folders.

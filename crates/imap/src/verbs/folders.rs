@@ -27,6 +27,7 @@ pub(super) fn refuse(name: &FolderName, why: &'static str) -> Next {
     })
 }
 
+/// RFC 3501 6.3.6.
 pub(super) fn subscribe(name: &FolderName) -> Next {
     Next::Done(if name.is_inbox() {
         Completion::ok("subscribed")
@@ -35,6 +36,7 @@ pub(super) fn subscribe(name: &FolderName) -> Next {
     })
 }
 
+/// RFC 3501 6.3.8, 7.2.2. Whether a folder has children is always said (RFC 5258 4).
 pub(super) fn list(request: &ListRequest, context: &mut Context<'_>) -> Next {
     let output = &mut context.output;
     if matches!(request.patterns.as_slice(), [pattern] if pattern.is_empty()) {
@@ -53,6 +55,7 @@ pub(super) fn list(request: &ListRequest, context: &mut Context<'_>) -> Next {
     Next::ok("folders listed")
 }
 
+/// RFC 3501 6.3.9, 7.2.3.
 pub(super) fn lsub(request: &ListRequest, context: &mut Context<'_>) -> Next {
     if selects_inbox(request) {
         context.output.line(format_args!("* LSUB () \"/\" {INBOX}"));

@@ -77,7 +77,7 @@ pub(super) fn end_in_any_state(completion: Completion, context: &Context<'_>) ->
 }
 
 /// The result of a command that has left out messages which another session has removed. The code
-/// asks a client that uses sequence numbers for a NOOP (RFC 5530 3).
+/// asks a client that uses sequence numbers for a NOOP (RFC 5530 3, RFC 2180 4.1, 4.2).
 pub(super) fn completion_with_removals(completion: Completion, numbering: Numbering) -> Completion {
     match numbering {
         Numbering::Sequence => completion.with_code("EXPUNGEISSUED"),

@@ -1,4 +1,5 @@
-//! The commands of QUOTA (RFC 2087 4). The whole mailbox is one root, with an empty name.
+//! The commands of QUOTA (RFC 2087 4). The whole mailbox is one root, with an empty name
+//! (RFC 2087 3).
 
 use crate::command::FolderName;
 use crate::job::{Context, Next, ask};
@@ -8,6 +9,7 @@ use crate::response::Completion;
 /// STORAGE is counted in units of this many bytes.
 const STORAGE_UNIT: u64 = 1024;
 
+/// RFC 2087 4.2, 5.1.
 pub(super) fn get_quota(root: &[u8]) -> Next {
     let no_such_root = || Next::Done(Completion::no("NONEXISTENT", "no such quota"));
     if !root.is_empty() {
@@ -20,6 +22,7 @@ pub(super) fn get_quota(root: &[u8]) -> Next {
     })
 }
 
+/// RFC 2087 4.3, 5.2.
 pub(super) fn get_quota_root(name: &FolderName) -> Next {
     if !name.is_inbox() {
         return Next::Done(Completion::no_such_folder());

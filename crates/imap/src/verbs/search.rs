@@ -203,7 +203,7 @@ fn compare(day: Date, comparison: Comparison, key: Date) -> bool {
     }
 }
 
-/// Writes the numbers of the SEARCH response, which has one line however many there are.
+/// Writes the numbers of the SEARCH response, in one line however many there are (RFC 3501 7.2.5).
 fn write_result(
     mut numbers: std::vec::IntoIter<u32>,
     numbering: Numbering,

@@ -34,6 +34,7 @@ pub(super) fn unselect(completion: Completion, context: &mut Context<'_>) -> Nex
     ask!(Question::Unselect, |Answer::Done, _| Next::Done(completion))
 }
 
+/// RFC 3501 7.2.4.
 pub(super) fn status(name: &FolderName, items: Vec<StatusItem>) -> Next {
     if !name.is_inbox() {
         return Next::Done(Completion::no_such_folder());

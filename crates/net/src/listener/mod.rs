@@ -77,6 +77,6 @@ pub enum TlsUse {
     Never,
     /// When the session asks for it (RFC 3207, RFC 2595).
     OnRequest(TlsService),
-    /// From the first octet (RFC 8314 3.1, 3.3).
+    /// From the first octet (RFC 8314 3.1, 3.2, 3.3).
     FromTheStart(TlsService),
 }

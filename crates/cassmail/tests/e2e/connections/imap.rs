@@ -39,6 +39,7 @@ fn a_login_needs_tls_unless_imap_allows_it_in_clear() {
     assert!(response[0].starts_with("a OK"), "{response:?}");
 }
 
+/// RFC 8314 3.2: TLS begins with the connection.
 #[test]
 fn imaps_agrees_only_to_the_alpn_of_imap() {
     let server = Server::configured(&IMAP);
