@@ -233,6 +233,7 @@ impl ImapWorld {
             Question::Move(uids) => {
                 Answer::Copied(self.copy(uids[0]).inspect(|_| self.folder.remove(uids[0])))
             }
+            Question::WithdrawCopies(_) if self.mood(&REFUSALS).is_err() => Answer::CopiesRemain,
             Question::WithdrawCopies(pairs) => {
                 for pair in pairs {
                     self.folder.remove(pair.copy);
