@@ -195,6 +195,15 @@ impl Budget {
         level(self.inner.load.load(Ordering::Relaxed))
     }
 
+    /// The current load, unless only the number of connections makes it high.
+    fn memory_load(&self) -> Load {
+        let mark = self.inner.octets.saturating_mul(OCTETS_HIGH.left);
+        if self.in_flight().saturating_mul(100) < mark {
+            return Load::Usual;
+        }
+        self.load()
+    }
+
     /// The share of one connection, empty at first.
     pub(crate) fn share(&self) -> Share {
         Share {
@@ -300,7 +309,7 @@ impl Share {
     pub(crate) fn hold_waiting(&mut self, octets: usize, exceeds_share: bool) {
         self.hold(octets);
         if let Some(eviction) = &self.budget.eviction {
-            eviction.note(octets, exceeds_share, self.budget.load());
+            eviction.note(octets, exceeds_share, self.budget.memory_load());
         }
     }
 }

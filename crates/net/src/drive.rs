@@ -15,6 +15,7 @@ use tokio_rustls::TlsStream;
 
 use crate::budget::{Budget, Share};
 use crate::clock::{ProcessClock, Timer};
+use crate::limits::ConnectionPermit;
 use crate::link::{Link, Traffic};
 use crate::shutdown::{ShutdownSignal, ShutdownStage, StateChange, StateReceiver};
 use crate::tls::{TlsClient, TlsService};
@@ -114,6 +115,8 @@ pub(crate) struct Driver<'a, IO, D: Handler> {
     carried: u64,
     side: Side<'a>,
     context: &'a DriverContext,
+    /// The permit of an accepted connection, until its peer has logged in.
+    pub(crate) permit: Option<&'a ConnectionPermit>,
     cause: Option<io::Error>,
     /// Whether a server has got the client certificate, and has not replied since. In TLS 1.3 it
     /// refuses a certificate only after the client has finished its handshake (RFC 8446 4.4.2.4).
@@ -164,6 +167,7 @@ where
             carried: 0,
             side,
             context,
+            permit: None,
             cause: None,
             is_certificate_pending: false,
         }
@@ -282,6 +286,10 @@ where
                             .await;
                         self.tick();
                         self.session.answer(answer);
+                        if let Some(permit) = self.permit.take_if(|_| self.handler.is_logged_in()) {
+                            permit.note_login();
+                        }
+
                         // Commands that were sent ahead are carried out without another wait.
                         let revoked = poll_fn(|cx| Poll::Ready(self.handler.poll_revoked(cx)));
                         if revoked.await.is_ready() {

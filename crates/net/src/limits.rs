@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cassmail_mail::{Moment, Network};
@@ -74,6 +75,8 @@ const MINUTE: Duration = Duration::from_mins(1);
 /// Counts connections, and accepts or refuses new ones.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {
+    /// Maximum number of connections of a source that have not logged in.
+    max_strangers: usize,
     limits: Limits,
     budget: Budget,
     sources: Mutex<Sources>,
@@ -84,6 +87,8 @@ type Sources = HashMap<Source, SourceState>;
 #[derive(Debug, Default)]
 struct SourceState {
     open: usize,
+    /// How many of the open connections have logged in.
+    logged_in: usize,
     /// New connections of the last minute.
     used: TokenBucket,
     /// When a refusal was last logged.
@@ -148,12 +153,22 @@ pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
     listener: Arc<ListenerLimiter>,
     source: Source,
+    is_logged_in: AtomicBool,
 }
 
 impl ConnectionPermit {
     /// Where the connection comes from.
     pub(crate) fn source(&self) -> Source {
         self.source
+    }
+
+    /// Stops counting the connection among the strangers of its source.
+    pub(crate) fn note_login(&self) {
+        if !self.is_logged_in.swap(true, Ordering::Relaxed)
+            && let Some(state) = self.limiter.sources.lock().get_mut(&self.source)
+        {
+            state.logged_in = state.logged_in.saturating_add(1);
+        }
     }
 }
 
@@ -162,7 +177,9 @@ impl Drop for ConnectionPermit {
         self.listener.leave();
         self.limiter.budget.close_one();
         if let Some(state) = self.limiter.sources.lock().get_mut(&self.source) {
+            let logins = usize::from(*self.is_logged_in.get_mut());
             state.open = state.open.saturating_sub(1);
+            state.logged_in = state.logged_in.saturating_sub(logins);
         }
     }
 }
@@ -204,9 +221,18 @@ pub(crate) enum Log {
 impl ConnectionLimiter {
     pub(crate) fn new(limits: Limits, budget: Budget) -> Self {
         Self {
+            max_strangers: limits.per_source,
             limits,
             budget,
             sources: Mutex::default(),
+        }
+    }
+
+    /// Allows a source only this many connections that have not logged in.
+    pub(crate) fn with_max_strangers(self, max_strangers: usize) -> Self {
+        Self {
+            max_strangers,
+            ..self
         }
     }
 
@@ -254,6 +280,7 @@ impl ConnectionLimiter {
                     limiter: Arc::clone(self),
                     listener: Arc::clone(listener),
                     source,
+                    is_logged_in: AtomicBool::new(false),
                 })
             }
             Err(limit) => Err(RefusedConnection {
@@ -276,7 +303,8 @@ impl ConnectionLimiter {
             return Err(Limit::OctetsInFlight);
         }
         if !source.is_exempt() {
-            if state.open >= self.limits.per_source {
+            let strangers = state.open.saturating_sub(state.logged_in);
+            if state.open >= self.limits.per_source || strangers >= self.max_strangers {
                 return Err(Limit::ConnectionsPerSource);
             }
             if !state.used.has_room(&per_minute, now) {

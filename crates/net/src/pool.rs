@@ -18,7 +18,8 @@ pub struct PoolLimits {
     /// [`Limits::octets_in_flight`], so they never defer mail. At the limit, the pool takes no new
     /// connection, and closes those that hold much while they wait for their peer.
     pub octets_in_flight: usize,
-    /// Open connections from one source.
+    /// Open connections from one source. Before their login, [`Limits::per_source`] holds, too:
+    /// a few addresses without a password must not take the whole pool.
     pub per_source: usize,
     /// New connections from one source per minute.
     pub per_source_and_minute: u32,
@@ -43,8 +44,11 @@ impl ConnectionPool {
             ..self.limiter.limits().clone()
         };
 
+        let limiter = ConnectionLimiter::new(source_limits, budget.clone())
+            .with_max_strangers(self.limiter.limits().per_source);
+
         Self {
-            limiter: Arc::new(ConnectionLimiter::new(source_limits, budget.clone())),
+            limiter: Arc::new(limiter),
             context: DriverContext {
                 shutdown: shutdown.signal(),
                 budget,

@@ -30,6 +30,12 @@ pub trait Handler: Send {
         0
     }
 
+    /// Whether the peer has logged in. Only a listener in a connection pool asks: a source may have
+    /// more such connections there.
+    fn is_logged_in(&self) -> bool {
+        false
+    }
+
     /// Notes the octets that the connection holds while it waits for its peer. Returns whether its
     /// user holds more than their share, with all their connections: such connections are closed
     /// first when memory is short.

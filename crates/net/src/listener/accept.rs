@@ -347,7 +347,7 @@ impl<R: Acceptor> Connection<R> {
             tls: None,
             accepted_at: self.accepted_at,
         };
-        let running = pin!(self.listener.run_session(peer, stream));
+        let running = pin!(self.listener.run_session(peer, stream, &self.permit));
         match catch_panic(running).await {
             Ok(outcome) => {
                 self.reason = Some(outcome.reason);
@@ -419,7 +419,12 @@ impl<R: Acceptor> Drop for Connection<R> {
 }
 
 impl<R: Acceptor> Listener<R> {
-    async fn run_session(&self, mut peer: Peer, stream: Stream) -> ConnectionOutcome {
+    async fn run_session(
+        &self,
+        mut peer: Peer,
+        stream: Stream,
+        permit: &ConnectionPermit,
+    ) -> ConnectionOutcome {
         let mut link = Link::new(stream);
         let on_request = match &self.tls {
             TlsUse::Never => None,
@@ -446,6 +451,7 @@ impl<R: Acceptor> Listener<R> {
         let context = own_context.as_deref().unwrap_or(&self.context);
 
         let mut driver = Driver::new(link, session, handler, side, context);
+        driver.permit = Some(permit);
         let outcome = driver.run().await;
         if eviction.is_some_and(|eviction| eviction.has_happened()) {
             self.report_eviction(id, client);

@@ -94,14 +94,8 @@ impl Acceptor for ImapAcceptor {
         if !self.imap.can_offer_scram() {
             Arc::make_mut(&mut options).sasl.scram = ScramOffer::Absent;
         }
-        let max_strangers = options.limits.connections_before_login;
-        let mut session = cassmail_imap::Session::new(options, &peer);
-
-        let handler = self.imap.handler(peer);
-        if handler.has_too_many_strangers(max_strangers) {
-            session.refuse();
-        }
-        (session, handler)
+        let session = cassmail_imap::Session::new(options, &peer);
+        (session, self.imap.handler(peer))
     }
 
     fn refuse(&self, why: ConnectionRefusal) -> Vec<u8> {

@@ -27,10 +27,8 @@ pub(crate) fn session_options(
             ClearTextLogin::Refused
         },
         sasl: sasl_offer(settings),
-        // The numbers of IMAP have 32 bits, and the setting can be 4 GiB (RFC 7889 5).
-        max_message_size: settings.smtp.max_message_size.0.min(u32::MAX.into()),
+        max_message_size: settings.smtp.max_message_size.0,
         limits: Limits {
-            connections_before_login: settings.limits.per_source as usize,
             login_under_load: settings.limits.patience_under_load.0,
             ..Limits::default()
         },

@@ -78,9 +78,7 @@ fn connections_without_a_login_have_the_limit_of_other_protocols() {
     let _phones = [(); 3].map(|()| Client::logged_in(&mut server));
     let mut strangers = [(); 2].map(|()| Client::connect(&mut server, "imap"));
 
-    let greeting = Client::connect(&mut server, "imap").greeting;
-    assert!(greeting.starts_with("* BYE"), "{greeting}");
-    server.log_with("connections without a login");
+    assert_imap_is_refused(&mut server, "connections_per_source");
 
     assert!(strangers[0].log_in(PASSWORD).contains("a OK"));
     Client::logged_in(&mut server);
