@@ -12,7 +12,6 @@ use cassmail_wire::{CloseReason, Handler, Peer};
 use crate::events::SessionEvents;
 use crate::mailbox::{CopyMode, UserSession};
 use crate::service::ImapService;
-use crate::strangers::Stranger;
 
 /// Answers one IMAP session.
 pub struct ImapHandler {
@@ -20,8 +19,6 @@ pub struct ImapHandler {
     peer: Peer,
     login: SessionLogin,
     stage: Stage,
-    /// None after the login, and for a source without limits.
-    stranger: Option<Stranger>,
 }
 
 enum Stage {
@@ -54,6 +51,10 @@ impl Handler for ImapHandler {
 
     fn buffered(&self) -> usize {
         self.user().map_or(0, UserSession::buffered)
+    }
+
+    fn is_logged_in(&self) -> bool {
+        !matches!(self.stage, Stage::Anonymous)
     }
 
     /// A stranger has no share.
@@ -150,17 +151,10 @@ impl ImapHandler {
     pub(crate) fn new(service: Arc<ImapService>, peer: Peer) -> Self {
         Self {
             login: service.access.session_login(),
-            stranger: service.strangers.count(peer.source),
             service,
             peer,
             stage: Stage::Anonymous,
         }
-    }
-
-    /// Whether its source has more than `max_connections` that have not logged in, with this one.
-    pub fn has_too_many_strangers(&self, max_connections: usize) -> bool {
-        let stranger = self.stranger.as_ref();
-        stranger.is_some_and(|stranger| stranger.rank > max_connections)
     }
 
     async fn log_in(&mut self, attempt: LoginAttempt) -> Result<LoginSuccess, LoginRefusal> {
@@ -192,7 +186,6 @@ impl ImapHandler {
         }
 
         let user = UserSession::new(Arc::clone(service), peer.clone(), *session, guard);
-        self.stranger = None;
         self.stage = Stage::Admitted(Box::new(user));
         Ok(())
     }

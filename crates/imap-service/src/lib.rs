@@ -23,7 +23,6 @@ mod handler;
 mod limits;
 mod mailbox;
 mod service;
-mod strangers;
 
 pub use handler::ImapHandler;
 pub use service::{ImapOptions, ImapService};

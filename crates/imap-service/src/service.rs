@@ -11,7 +11,6 @@ use tokio::sync::{OnceCell, Semaphore};
 
 use crate::accounts::AccountTable;
 use crate::handler::ImapHandler;
-use crate::strangers::Strangers;
 
 /// Maximum number of searches that read messages at once. The others wait for their turn.
 const MAX_CONCURRENT_SEARCHES: usize = 4;
@@ -33,7 +32,6 @@ pub struct ImapService {
     pub(crate) access: Arc<MailboxAccess>,
     pub(crate) options: ImapOptions,
     pub(crate) accounts: AccountTable,
-    pub(crate) strangers: Strangers,
     pub(crate) search_slots: Semaphore,
     /// Set once the store gives UIDs.
     prepared: OnceCell<()>,
@@ -47,7 +45,6 @@ impl ImapService {
             access: Arc::clone(&services.imap),
             options,
             accounts: AccountTable::default(),
-            strangers: Strangers::default(),
             search_slots: Semaphore::new(MAX_CONCURRENT_SEARCHES),
             prepared: OnceCell::new(),
         }))

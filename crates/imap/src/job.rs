@@ -87,6 +87,8 @@ pub(crate) enum Next {
     Last(Completion, CloseReason),
     /// The session ends, since its account is gone.
     Revoked,
+    /// The session ends, since the store has failed.
+    Unavailable,
     /// The message with this UID has failed within its literal.
     BreakOff(Uid),
     /// The handler has answered another question.

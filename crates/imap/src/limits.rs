@@ -5,8 +5,6 @@ use std::time::Duration;
 /// The limits of a session. The defaults are for a public server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Limits {
-    /// Connections of one source that have not logged in yet.
-    pub connections_before_login: usize,
     /// Bytes of a command before the login, with its literals.
     pub command_before_login: usize,
     /// Bytes of an AUTHENTICATE command and of each response in it, as for POP3.
@@ -33,7 +31,6 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            connections_before_login: 100,
             command_before_login: 4096,
             sasl_line: 12_288,
             command: 1024 * 1024,

@@ -12,8 +12,6 @@ use crate::command::CommandError;
 pub enum Note {
     /// A command was invalid. Only the first ones of a session are noted.
     CommandError(CommandError),
-    /// The source has too many connections that have not logged in; the session ends.
-    TooManyStrangers,
     /// Too many logins were refused; the session ends.
     TooManyLogins,
     /// A login was tried in clear where that is not allowed.
@@ -47,7 +45,7 @@ impl Note {
         match self {
             Self::CommandError(_) | Self::ForeignProtocol(_) => RejectReason::Protocol,
             Self::TooManyLogins | Self::LoginInClear | Self::BadProof(_) => RejectReason::Login,
-            Self::TooManyStrangers | Self::MessageTooLarge(_) => RejectReason::TooMany,
+            Self::MessageTooLarge(_) => RejectReason::TooMany,
             Self::BrokenOff(_) | Self::UnexpectedAnswer => RejectReason::Fault,
         }
     }
@@ -58,9 +56,6 @@ impl fmt::Display for Note {
         match self {
             Self::CommandError(error) => write!(f, "command refused: {error}"),
             Self::TooManyLogins => f.write_str("closed after too many refused logins"),
-            Self::TooManyStrangers => {
-                f.write_str("closed: its source has limits.per_source connections without a login")
-            }
             Self::LoginInClear => f.write_str("login without TLS refused"),
             Self::BadProof(reason) => write!(f, "login refused: {reason}"),
             Self::MessageTooLarge(size) => write!(f, "upload of {size} bytes refused: too large"),

@@ -32,6 +32,12 @@ impl Mailbox {
             return Ok(messages);
         }
 
+        let kept = self
+            .session
+            .keep_known(&undeleted(&messages, &change))
+            .await;
+        kept.map_err(|error| self.refusal(&error))?;
+
         let folders = self.service.folders();
         let stored = folders.change_flags(
             self.session.inbox(),
@@ -104,6 +110,20 @@ fn changed_messages(
 
     limits::check_keywords_size(view, growth)?;
     Ok(changed)
+}
+
+/// The messages from which a change takes the flag `\Deleted`.
+fn undeleted(messages: &[FolderMessage], change: &FlagChange) -> Vec<MaildropEntry> {
+    let keeps_flag = change
+        .apply(&SystemFlag::Deleted.into())
+        .has(SystemFlag::Deleted);
+    let loses_flag =
+        |message: &&FolderMessage| !keeps_flag && message.attributes.flags.has(SystemFlag::Deleted);
+    messages
+        .iter()
+        .filter(loses_flag)
+        .map(|message| message.entry.clone())
+        .collect()
 }
 
 /// The entries of messages that leave a folder. Imports and restores that overlap can store a

@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 
 use super::Mailbox;
 use super::reading::MessageReader;
+use super::room::weight;
 use super::upload::WrittenMessage;
 use crate::limits;
 
@@ -139,8 +140,10 @@ impl Mailbox {
         let quota = self.quota().await?;
         let quota = match mode {
             CopyMode::Copy => {
-                let size = plan.iter().map(|copy| copy.original.entry.size).sum();
-                self.check_trash(&quota, size).await?;
+                let originals = plan.iter().map(|copy| &copy.original);
+                let weights =
+                    originals.map(|message| weight(message.entry.size, &message.attributes.flags));
+                self.check_trash(&quota, weights.sum()).await?;
                 Some(&quota)
             }
             CopyMode::Move => self.check_quota_for_move(&quota).await.map(|()| None)?,

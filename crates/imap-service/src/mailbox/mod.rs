@@ -8,6 +8,7 @@ mod room;
 mod search;
 mod upload;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -33,7 +34,7 @@ pub(crate) struct UserSession {
     cursor: Option<MessageCursor>,
     upload: Option<Box<RunningUpload>>,
     /// The messages that could not be sent, until the store remembers them.
-    refused: Vec<MessageId>,
+    refused: BTreeSet<MessageId>,
     held_bytes: Contribution,
     inbox_sessions: Contribution,
     /// Bytes that were read since other sessions last had their turn.
@@ -69,7 +70,7 @@ impl UserSession {
             held_bytes: Contribution::to(&mailbox.account.held_bytes),
             inbox_sessions: Contribution::to(&mailbox.account.inbox_sessions),
             unyielded_bytes: 0,
-            refused: Vec::new(),
+            refused: BTreeSet::new(),
             mailbox,
             cursor: None,
             upload: None,

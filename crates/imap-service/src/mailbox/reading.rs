@@ -174,8 +174,8 @@ impl UserSession {
 }
 
 impl Mailbox {
-    /// Fails for a message that has failed before, unless all of it can be read now. Even its header
-    /// is refused: fetchmail would begin to deliver it, and then wait for its text for ever.
+    /// Fails for a message that has failed before, unless all of it can be read now. Even its
+    /// header is refused: fetchmail would begin to deliver it, and then wait for its text for ever.
     async fn open_cursor(&self, uid: Uid) -> Result<MessageCursor, ReadRefusal> {
         // A session may read thousands of small messages without ever waiting.
         tokio::task::coop::consume_budget().await;

@@ -30,10 +30,11 @@ impl UserSession {
         let mailbox = &self.mailbox;
         let access = &mailbox.service.access;
         let now = Some(access.clock().wall());
-        let changes = self.refused.drain(..).map(|id| (id, now)).collect();
+        let changes = self.refused.iter().map(|&id| (id, now)).collect();
         let saved = put_refused_messages(access.store(), mailbox.session.user().id, changes);
-        if let Err(error) = Box::pin(saved).await {
-            mailbox.events().store_failed(&error);
+        match Box::pin(saved).await {
+            Ok(()) => self.refused.clear(),
+            Err(error) => mailbox.events().store_failed(&error),
         }
     }
 }
@@ -45,6 +46,9 @@ impl Mailbox {
         let access = &self.service.access;
         let account = self.session.user().id;
         let now = access.clock().wall();
+
+        // Two sessions that begin together would renumber a message twice.
+        let _turn = self.account.change.lock().await;
 
         // A time in the future was taken from a wrong clock.
         let mut due = refused_messages(access.store(), account).await?;

@@ -3,12 +3,25 @@
 use std::sync::atomic::Ordering;
 
 use cassmail_imap::{QuotaResource, QuotaState, Refusal};
-use cassmail_mail::{FolderView, RejectReason};
-use cassmail_service::OwnerQuota;
-use cassmail_store::trash::{Purge, trash_usage};
+use cassmail_mail::{Flags, FolderView, RejectReason};
+use cassmail_service::{OwnerQuota, QuotaLimits};
+use cassmail_store::StoreResult;
+use cassmail_store::trash::trash_pages;
+use futures_util::TryStreamExt as _;
 
 use super::Mailbox;
 use crate::limits;
+
+/// Bytes that the rows and the record of a message take on disk, roughly.
+const MESSAGE_OVERHEAD: u64 = 200;
+
+/// Bytes that each message stands for in a quota that limits only their number.
+const ASSUMED_MESSAGE_SIZE: u64 = 1024 * 1024;
+
+/// The bytes that a message of this size takes with its flags.
+pub(super) fn weight(size: u64, flags: &Flags) -> u64 {
+    size.saturating_add(flags.keyword_text().len() as u64 + MESSAGE_OVERHEAD)
+}
 
 impl Mailbox {
     pub(crate) async fn quota_state(&self) -> Result<QuotaState, Refusal> {
@@ -40,10 +53,12 @@ impl Mailbox {
         )
     }
 
-    /// Checks that the owner may store this many bytes, as far as their trash is concerned. No
-    /// quota counts it, and a few bytes of COPY and EXPUNGE can add gigabytes to it.
+    /// Checks that the owner may store messages of this [`weight`], as far as their trash is
+    /// concerned. No quota counts it, and a few bytes of COPY and EXPUNGE can add gigabytes to it.
     pub(super) async fn check_trash(&self, quota: &OwnerQuota, size: u64) -> Result<(), Refusal> {
-        let Some(limit) = quota.max_size() else {
+        let QuotaLimits { messages, octets } = quota.limits();
+        let by_count = messages.map(|count| count.saturating_mul(ASSUMED_MESSAGE_SIZE));
+        let Some(limit) = octets.or(by_count) else {
             return Ok(());
         };
 
@@ -53,19 +68,26 @@ impl Mailbox {
             return Ok(());
         }
 
-        let trash = trash_usage(
-            self.service.access.store(),
-            self.session.inbox(),
-            Purge::All,
-        );
-        let trash = trash.await.map_err(|error| self.refusal(&error))?;
-        if let Err(refusal) = limits::check_trash(trash.octets, limit) {
+        let trash = self.weight_of_trash().await;
+        let trash = trash.map_err(|error| self.refusal(&error))?;
+        if let Err(refusal) = limits::check_trash(trash, limit) {
             let text = "message refused: the trash is too large, see cassmail trash empty";
             self.events().refused(RejectReason::MailboxFull, &text);
             return Err(refusal);
         }
         *allowance.lock() = limit;
         Ok(())
+    }
+
+    async fn weight_of_trash(&self) -> StoreResult<u64> {
+        let mut pages = trash_pages(self.service.access.store(), self.session.inbox());
+        let mut total = 0;
+        while let Some(page) = pages.try_next().await? {
+            for entry in page {
+                total += weight(entry.message.size, &entry.attributes.flags);
+            }
+        }
+        Ok(total)
     }
 
     /// Reports that the quota refuses a message.

@@ -13,6 +13,7 @@ use cassmail_service::Reservation;
 use cassmail_store::MessageWriter;
 use cassmail_telemetry::Outcome;
 
+use super::room::weight;
 use super::{Mailbox, UserSession};
 use crate::limits;
 
@@ -56,7 +57,9 @@ impl UserSession {
         if !quota.has_room(upload.size).await {
             return Err(mailbox.over_quota());
         }
-        mailbox.check_trash(&quota, upload.size).await?;
+        mailbox
+            .check_trash(&quota, weight(upload.size, flags))
+            .await?;
 
         let id = mailbox.service.access.mint_id();
         self.upload = Some(Box::new(RunningUpload {

@@ -172,6 +172,8 @@ async fn an_imported_message_stays_if_it_is_undeleted_after_a_failed_expunge() {
     imap.ok("STORE 1 +FLAGS \\Deleted").await;
     node.script.restart();
     node.script.fail(At::Nth(Verb::Remove, 1), OUTAGE);
+    // The first write records the removal, and the second one would take that back.
+    node.script.fail(At::Nth(Verb::PutItems, 2), OUTAGE);
 
     imap.run("EXPUNGE").await.assert_no("UNAVAILABLE");
     imap.ok("STORE 1 -FLAGS \\Deleted").await;

@@ -42,6 +42,12 @@ impl Reply {
     }
 
     /// Whether the completion admits that a change may have been made.
+    /// Whether a failure of the store has ended the session, as it does in a FETCH of text.
+    pub(crate) fn is_temporary_bye(&self) -> bool {
+        let last = self.responses.last();
+        last.is_some_and(|response| response.line.starts_with("* BYE [UNAVAILABLE]"))
+    }
+
     pub(crate) fn is_indeterminate(&self) -> bool {
         self.completion.contains("may have been made")
     }

@@ -104,12 +104,14 @@ async fn a_store_keeps_its_format_despite_a_restore_until_the_first_imap_login()
 }
 
 #[tokio::test]
-async fn copies_stop_while_the_trash_holds_ten_times_the_quota() {
+async fn copies_stop_while_the_trash_holds_ten_times_the_quota_with_its_keywords() {
     let node = TestNode::with_mail(&["one"]).await;
     turn_trash_on(&node).await;
-    let quota = 3 * message("one").len() as u64;
-    limit_size(&node, quota).await;
+    limit_size(&node, 3000).await;
     let mut imap = node.select().await;
+    let keywords: Vec<_> = (0..8).map(|number| format!("{number:k>95}")).collect();
+    imap.ok(&format!("STORE 1 FLAGS ({})", keywords.join(" ")))
+        .await;
 
     for _ in 0..50 {
         if imap.run("COPY 1 INBOX").await.is_ok() {
@@ -118,9 +120,9 @@ async fn copies_stop_while_the_trash_holds_ten_times_the_quota() {
         }
     }
 
-    assert!((31..=35).contains(&trashed(&node).await));
+    // Each message weighs about 1,000 bytes.
+    assert!((30..=34).contains(&trashed(&node).await));
     imap.run("COPY 1 INBOX").await.assert_no("LIMIT");
-    imap.run(&append("", &message("two")))
-        .await
-        .assert_no("LIMIT");
+    let upload = append("", &message(&"x".repeat(1000)));
+    imap.run(&upload).await.assert_no("LIMIT");
 }

@@ -13,8 +13,7 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 use cassmail_wire::sasl::Channel;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, ConnectionRefusal, Load, Peer, ProtocolSession, Step,
-    TlsParameters,
+    ChannelBindings, CloseReason, Load, Peer, ProtocolSession, Step, TlsParameters,
 };
 
 use crate::capability::capabilities;
@@ -24,7 +23,7 @@ use crate::job::{Context, IdleEvent, Line, Next, State, Then};
 use crate::note::Note;
 use crate::options::Options;
 use crate::question::{Answer, Question};
-use crate::response::{Completion, Output, Status, connection_refused};
+use crate::response::{Completion, Output, Status};
 use crate::tally::{Tally, count};
 
 /// A command that has said nothing for this long sends `* OK`, so that its client does not give up.
@@ -74,7 +73,6 @@ pub struct Session {
 /// What the session does or waits for.
 enum Stage {
     Greeting,
-    Refusing,
     ReadingCommand,
     Asking(Then<Answer>),
     Answered(Then<Answer>, Box<Answer>),
@@ -146,13 +144,6 @@ impl Session {
             has_news: false,
             leaving: None,
         }
-    }
-
-    /// Makes the session greet with BYE, since its source has too many connections before their
-    /// login. Call it before the first step.
-    pub fn refuse(&mut self) {
-        self.state.notes.push(Note::TooManyStrangers);
-        self.stage = Stage::Refusing;
     }
 
     /// The counts of the session; they can be read at any time, also after its end.
@@ -295,10 +286,6 @@ impl Session {
                 context.output.line(greeting);
                 self.enter(Stage::ReadingCommand)
             }
-            Stage::Refusing => {
-                output.extend(connection_refused(ConnectionRefusal::TooManyFromSource));
-                self.enter(Stage::Ended(CloseReason::Abuse))
-            }
             Stage::Asking(then) => {
                 self.stage = Stage::Asking(then);
                 Some(Step::Idle { until: None })
@@ -357,6 +344,7 @@ impl Session {
                 self.complete(&completion, Stage::Ended(reason), output)
             }
             Next::Revoked => self.say_bye(CloseReason::Revoked, output),
+            Next::Unavailable => self.say_bye(CloseReason::Fault, output),
             Next::BreakOff(uid) => self.fail(Note::BrokenOff(uid)),
             Next::UnexpectedAnswer => self.fail(Note::UnexpectedAnswer),
         }
@@ -417,6 +405,7 @@ impl Session {
         let text = match reason {
             CloseReason::Revoked => "the login is no longer valid",
             CloseReason::TimedOut => "disconnected for inactivity",
+            CloseReason::Fault => "[UNAVAILABLE] internal error, try again later",
             CloseReason::Abuse => "this port is for IMAP",
             _ => "[UNAVAILABLE] server shutting down, try again later",
         };

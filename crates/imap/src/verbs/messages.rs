@@ -9,8 +9,8 @@ use std::ops::Range;
 use cassmail_mail::{FolderView, Uid};
 
 use crate::command::{CommandError, Numbering, SequenceSet};
-use crate::job::{Context, Next, ask_for_view};
-use crate::question::Question;
+use crate::job::{Context, Next, ask, ask_for_view};
+use crate::question::{Answer, Question, Refusal};
 use crate::response::Completion;
 use crate::selected::Expunges;
 
@@ -37,7 +37,22 @@ pub(super) fn begin(
     last: LastMessage,
     then: impl FnOnce(Positions, &FolderView, &mut Context<'_>) -> Next + Send + 'static,
 ) -> Next {
-    ask_for_view(Question::Refresh, move |view, context| {
+    begin_or_else(set, last, Next::refused, then)
+}
+
+/// Like [`begin`], with the step that follows if the folder cannot be refreshed.
+pub(super) fn begin_or_else(
+    set: SequenceSet,
+    last: LastMessage,
+    refused: fn(Refusal) -> Next,
+    then: impl FnOnce(Positions, &FolderView, &mut Context<'_>) -> Next + Send + 'static,
+) -> Next {
+    ask!(Question::Refresh, |Answer::View(view), context| {
+        let view = match &view {
+            Ok(view) => view,
+            Err(refusal) => return refused(*refusal),
+        };
+
         let known = &mut context.state.known;
         let known_count = known.count();
         known.announce_new(view, &mut context.output);

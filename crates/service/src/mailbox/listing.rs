@@ -131,7 +131,7 @@ impl Mailboxes {
         let removed = listing.remove(&ids, removal, timeout).await;
         self.quotas.distrust(account);
         if removed.is_err() {
-            // The session goes on, and its user may decide to keep the messages.
+            // The session goes on, and its user may remove other copies of the messages instead.
             let _ = listing.imports.unrecord(&*self.store, account).await;
         }
         removed

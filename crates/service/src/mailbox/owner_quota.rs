@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cassmail_directory::Receiver;
 use cassmail_store::StoreResult;
 
-use crate::policy::quota::{IncomingCopy, QuotaUsage, Quotas, Reservation};
+use crate::policy::quota::{IncomingCopy, QuotaLimits, QuotaUsage, Quotas, Reservation};
 
 /// The limits that a mailbox had a moment ago. They count as they do for deliveries.
 pub struct OwnerQuota {
@@ -24,9 +24,9 @@ impl OwnerQuota {
         Ok(usage)
     }
 
-    /// The limit of the mailbox in bytes; none if it has none.
-    pub fn max_size(&self) -> Option<u64> {
-        self.quotas.limits(self.receiver.quota).octets
+    /// The limits alone, which costs no read.
+    pub fn limits(&self) -> QuotaLimits {
+        self.quotas.limits(self.receiver.quota)
     }
 
     /// Whether a message of this size would fit now.

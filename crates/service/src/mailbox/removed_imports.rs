@@ -44,10 +44,15 @@ impl ListedImports {
         }
     }
 
-    /// Takes the record of all these messages back, after their removal has failed. Those that are
-    /// gone nevertheless can come back with an import.
+    /// Takes back the record of those of the messages that have one, after their removal has
+    /// failed. If they are gone nevertheless, an import can bring them back.
     pub(super) async fn unrecord(&self, store: &dyn Store, account: AccountId) -> StoreResult<()> {
-        let recorded = self.0.iter().map(|&(_, digest)| digest).collect();
+        if self.0.is_empty() {
+            return Ok(());
+        }
+
+        let digests = self.0.iter().map(|&(_, digest)| digest).collect();
+        let recorded = removed_imports_among(store, account, &digests).await?;
         forget_removed_imports(store, account, &recorded).await
     }
 

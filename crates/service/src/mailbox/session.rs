@@ -16,6 +16,7 @@ use cassmail_telemetry::event;
 use cassmail_wire::Peer;
 use cassmail_wire::sasl::{LoginAttempt, LoginRefusal, LoginSuccess, Proof};
 
+use super::removed_imports::ListedImports;
 use super::{Listing, LoginReads, Mailboxes, OwnerQuota, Removal, UnreadableMail};
 use crate::events::{Event, Events};
 use crate::login::{LoggedIn, SessionLogin};
@@ -248,6 +249,15 @@ impl MailboxSession {
             (OwnerRemoval::Duplicate, Ok(())) => {}
         }
         removed
+    }
+
+    /// Ensures that no listing finishes a removal of these messages that has failed: their owner
+    /// wants to keep them.
+    pub async fn keep_known(&self, entries: &[MaildropEntry]) -> StoreResult<()> {
+        let imports = ListedImports::of(self.user.id, entries);
+        imports
+            .unrecord(&*self.parts.mailboxes.store, self.user.id)
+            .await
     }
 
     fn removal_to_trash(&self) -> Removal<'_> {

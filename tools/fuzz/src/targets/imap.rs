@@ -212,7 +212,9 @@ fn check_output(test_session: &TestSession<ImapWorld>, settings: u8) {
 
     // Only a read that fails may end a session in the middle of a response.
     let has_failed = test_session.rest == SessionState::Over(CloseReason::Fault);
-    assert!(!has_failed || test_session.world.has_refused_read);
+    let bye = b"* BYE [UNAVAILABLE] internal error, try again later\r\n";
+    let has_said_bye = unfinished.is_empty() && test_session.sent.ends_with(bye);
+    assert!(!has_failed || has_said_bye || test_session.world.has_refused_read);
     assert!(has_failed || unfinished.is_empty(), "{}", shown(unfinished));
 
     let sizes = responses.iter().map(|response| response.bytes.len());

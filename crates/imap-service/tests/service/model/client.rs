@@ -213,6 +213,10 @@ impl Client {
                 self.world.history.borrow_mut().record_write(uid, write);
             }
         }
+
+        if reply.is_temporary_bye() {
+            *self = Self::new(Rc::clone(&self.world), self.number).await;
+        }
     }
 
     async fn search(&mut self) {
@@ -422,7 +426,8 @@ impl Client {
         self.world.history.borrow_mut().transcript.push(entry);
 
         let may_fail = self.world.disturbance == Disturbance::DelaysAndFaults;
-        let is_outage = may_fail && completion.starts_with("NO [UNAVAILABLE]");
+        let is_text_lost = command.contains("[]") && reply.is_temporary_bye();
+        let is_outage = may_fail && (is_text_lost || completion.starts_with("NO [UNAVAILABLE]"));
         let is_outdated = completion.starts_with("NO [EXPUNGEISSUED]");
         assert!(
             reply.is_ok() || is_outage || is_outdated,

@@ -44,18 +44,36 @@ pub(super) fn fetch(set: SequenceSet, mut items: FetchItems, access: Access) -> 
     items.attributes.sort_by_key(|&item| item != FetchItem::Uid);
     items.sets_seen &= access == Access::ReadWrite;
 
-    messages::begin(set, LastMessage::Newest, move |positions, view, context| {
-        let fetch = Box::new(Fetch {
-            items,
-            numbering,
-            positions,
-            portion: VecDeque::new(),
-            seen: Vec::new(),
-            has_removals: false,
-            has_unreadable: false,
-        });
-        fetch.begin_portion(view, context)
-    })
+    let refused = after_failure(&items);
+    messages::begin_or_else(
+        set,
+        LastMessage::Newest,
+        refused,
+        move |positions, view, context| {
+            let fetch = Box::new(Fetch {
+                items,
+                numbering,
+                positions,
+                portion: VecDeque::new(),
+                seen: Vec::new(),
+                has_removals: false,
+                has_unreadable: false,
+            });
+            fetch.begin_portion(view, context)
+        },
+    )
+}
+
+/// The step after a failure of the store. If text was asked for, the session ends: after a NO,
+/// mbsync would go on with the next message, and never ask for this one again.
+fn after_failure(items: &FetchItems) -> fn(Refusal) -> Next {
+    if items.sections.is_empty() {
+        return Next::refused;
+    }
+    |refusal| match refusal {
+        Refusal::AccountGone => Next::Revoked,
+        _ => Next::Unavailable,
+    }
 }
 
 impl Fetch {
@@ -129,7 +147,7 @@ impl Fetch {
     ) -> Next {
         match refusal {
             ReadRefusal::Gone => self.has_removals = true,
-            ReadRefusal::TryLater => return Next::refused(Refusal::TryLater),
+            ReadRefusal::TryLater => return after_failure(&self.items)(Refusal::TryLater),
             ReadRefusal::Unreadable => {
                 self.has_unreadable = true;
                 // With this line, fetchmail continues with the next message.
