@@ -102,7 +102,7 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
         // The INBOX stays open: the next command would have to list it again.
         Question::Unselect => Answer::Done,
 
-        Question::OpenMessage(uid, range) => Answer::Opened(user.open_message(uid, range).await),
+        Question::OpenMessage(uid, offset) => Answer::Opened(user.open_message(uid, offset).await),
         Question::Read(uid, offset) => Answer::Piece(user.read(uid, offset).await),
         Question::CloseMessage => {
             user.close_message();

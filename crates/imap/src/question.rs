@@ -1,6 +1,5 @@
 //! The questions that an IMAP session asks its handler, and their answers.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -36,9 +35,9 @@ pub enum Question {
     LatestView,
     /// Like [`Question::LatestView`], but let other sessions run first: a long command continues.
     NextPortion,
-    /// Prepare to read these bytes of a message, and fail now if it is known that they cannot be
-    /// read. Answer: [`Answer::Opened`].
-    OpenMessage(Uid, Range<u64>),
+    /// Prepare to read a message from this offset on, and fail now if it is known that any of it
+    /// cannot be read. Answer: [`Answer::Opened`].
+    OpenMessage(Uid, u64),
     /// Read a message from this offset on, which is below its size. Answer: [`Answer::Piece`].
     Read(Uid, u64),
     /// No further read of the last message follows. Answer: [`Answer::Done`].

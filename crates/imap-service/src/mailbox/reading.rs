@@ -121,17 +121,13 @@ impl MessageCursor {
 
 impl UserSession {
     /// Reads the piece with which the text of a response begins.
-    pub(crate) async fn open_message(
-        &mut self,
-        uid: Uid,
-        range: Range<u64>,
-    ) -> Result<(), ReadRefusal> {
+    pub(crate) async fn open_message(&mut self, uid: Uid, offset: u64) -> Result<(), ReadRefusal> {
         let message = self.mailbox.message(uid).ok_or(ReadRefusal::Gone)?;
         if self.mailbox.session.is_unreadable(message.entry.id) {
             self.close_message();
         }
 
-        self.read(uid, range.start).await?;
+        self.read(uid, offset).await?;
         self.mailbox.events().fetched();
         Ok(())
     }

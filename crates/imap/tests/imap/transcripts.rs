@@ -10,7 +10,7 @@
 //! ?: refresh            !: deliver | remove UID | flag UID NAME...   another session acts first;
 //!                                                                    several are joined by `;`
 //! ?: login bob sesame   !: later | too-many | too-many-sessions      also for `admit`
-//! ?: read 2 at 0        !: unreadable | gone | later                 also for `open 2 0..10`
+//! ?: read 2 at 0        !: unreadable | gone | later                 also for `open 2 at 0`
 //! any other             !: later | unknown | account-gone | over-quota | unreadable | limit
 //! any                   !: out-of-turn, the answer to another question
 //! ```
@@ -124,7 +124,7 @@ impl Scripted for World {
             Question::Refresh => "refresh".to_owned(),
             Question::LatestView => "latest".to_owned(),
             Question::NextPortion => "next portion".to_owned(),
-            Question::OpenMessage(uid, range) => format!("open {uid} {range:?}"),
+            Question::OpenMessage(uid, offset) => format!("open {uid} at {offset}"),
             Question::Read(uid, offset) => format!("read {uid} at {offset}"),
             Question::CloseMessage => "close".to_owned(),
             Question::SearchText(uids, _) => format!("search {}", list(uids)),

@@ -90,9 +90,7 @@ impl World {
             | Question::Refresh
             | Question::LatestView
             | Question::NextPortion => Answer::View(Ok(Arc::clone(&self.view))),
-            Question::OpenMessage(uid, range) => {
-                Answer::Opened(self.read(uid, range.start).map(drop))
-            }
+            Question::OpenMessage(uid, offset) => Answer::Opened(self.read(uid, offset).map(drop)),
             Question::Read(uid, offset) => Answer::Piece(self.read(uid, offset)),
             Question::SearchText(uids, terms) => {
                 let portion = uids.iter().take(self.portion_size);

@@ -218,8 +218,8 @@ impl ImapWorld {
             }
             Question::LatestView | Question::NextPortion => Answer::View(Ok(self.folder.view())),
 
-            Question::OpenMessage(uid, range) => Answer::Opened(self.text(uid).map(|text| {
-                assert!(range.end <= text.len() as u64, "{range:?} is in the text");
+            Question::OpenMessage(uid, offset) => Answer::Opened(self.text(uid).map(|text| {
+                assert!(offset < text.len() as u64, "{offset} is in the text");
             })),
             Question::Read(uid, offset) => Answer::Piece(self.read(uid, offset)),
             Question::CloseMessage => Answer::Done,

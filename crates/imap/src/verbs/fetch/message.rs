@@ -151,17 +151,12 @@ impl MessageFetch {
     fn open(self: Box<Self>, context: &mut Context<'_>) -> Next {
         let readers = (0..self.fetch.items.sections.len())
             .filter_map(|index| self.section_reader(index, context));
-        let sources = readers
-            .map(|reader| reader.source())
-            .filter(|source| !source.is_empty());
-        let Some(range) =
-            sources.reduce(|all, next| all.start.min(next.start)..all.end.max(next.end))
-        else {
+        let Some(offset) = readers.filter_map(|reader| reader.next_offset()).min() else {
             return self.begin_response(context);
         };
 
         ask!(
-            Question::OpenMessage(self.message.uid, range),
+            Question::OpenMessage(self.message.uid, offset),
             |Answer::Opened(opened), context| {
                 match opened {
                     Ok(()) => self.begin_response(context),

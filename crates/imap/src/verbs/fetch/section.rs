@@ -43,11 +43,6 @@ impl SectionReader {
         }
     }
 
-    /// The bytes of the message that are still to be read.
-    pub(super) fn source(&self) -> Range<u64> {
-        self.source.clone()
-    }
-
     /// The number of bytes that it will give, if that is known without reading them.
     pub(super) fn known_size(&self) -> Option<u64> {
         let size = self.source.end.saturating_sub(self.source.start);
