@@ -145,6 +145,25 @@ fn transfer_encodings_and_charsets_are_decoded() {
 }
 
 #[test]
+fn composed_and_decomposed_text_find_each_other() {
+    for (one, other) in [
+        ("M\u{fc}ller", "MU\u{308}LLER"),
+        ("Vi\u{1ec7}t", "vie\u{323}\u{302}t"),
+        ("\u{d55c}", "\u{1112}\u{1161}\u{11ab}"),
+        ("\u{30ac}", "\u{ff76}\u{ff9e}"),
+        ("\u{fb01}le\u{2122}", "filetm"),
+    ] {
+        for (text, term) in [(one, other), (other, one)] {
+            check(
+                &format!("Subject: {text}\n\n{text}"),
+                &[(field("subject"), term), (Body, term)],
+                &[(Text, "Muller")],
+            );
+        }
+    }
+}
+
+#[test]
 fn a_term_is_found_anywhere_in_a_long_field() {
     let word = "=?utf-8?q?k=C3=BChl?= \u{e4}";
     for shift in 0..6 {

@@ -1,6 +1,7 @@
-//! Removes the differences of case from a text, for all scripts.
+//! Removes the differences of case and of Unicode composition from a text, for all scripts.
 
 use encoding_rs::Encoding;
+use unicode_normalization::char::decompose_compatible;
 
 /// Appends the folded text in UTF-8. Each character is folded alone, so the result does not depend
 /// on where a text is cut.
@@ -15,7 +16,8 @@ pub(super) fn fold(text: &str, output: &mut Vec<u8>) {
         let Some(character) = characters.next() else {
             return;
         };
-        fold_character(character, output);
+        // Macs write a letter and its accent as two characters, other systems as one.
+        decompose_compatible(character, |piece| fold_character(piece, output));
         rest = characters.as_str();
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::window::Needle;
 
-/// A text to search for. It matches any substring, in any case.
+/// A text to search for. It matches any substring, in any case, composed or decomposed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SearchTerm {
     /// Where to search.
