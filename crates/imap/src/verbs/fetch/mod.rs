@@ -2,7 +2,7 @@
 //! for one whose text is needed.
 //!
 //! A message that cannot be read gets no response, since the client would cache any stand-in. The
-//! others are served, and the command ends with NO.
+//! others are served, and the command ends with NO, unless that would hide them from the user.
 
 mod message;
 mod section;
@@ -199,7 +199,7 @@ impl Fetch {
 
     fn completion(&self) -> Completion {
         let completion = Completion::ok("fetched");
-        if self.has_unreadable && !self.is_index_of_mutt() {
+        if self.has_unreadable && !self.is_index_of_reader() {
             Refusal::Unreadable.into()
         } else if self.has_removals {
             completion_with_removals(completion, self.numbering)
@@ -208,12 +208,18 @@ impl Fetch {
         }
     }
 
-    /// mutt builds its index from some header fields of all messages, by their numbers. After a NO
-    /// it closes the folder, and shows no mail at all.
-    fn is_index_of_mutt(&self) -> bool {
+    /// mutt and Thunderbird build their lists of messages from some header fields. After a NO, mutt
+    /// closes the folder and shows no mail at all, and Thunderbird downloads none for offline use.
+    fn is_index_of_reader(&self) -> bool {
+        use FetchItem::{Flags, InternalDate, Size, Uid};
+
+        let attributes = self.items.attributes.as_slice();
+        let is_of_reader = match self.numbering {
+            Numbering::Sequence => attributes.contains(&InternalDate),
+            Numbering::Uids => attributes == [Uid, Size, Flags],
+        };
         let sections = self.items.sections.as_slice();
-        self.numbering == Numbering::Sequence
-            && self.items.attributes.contains(&FetchItem::InternalDate)
+        is_of_reader
             && matches!(sections, [fetch] if matches!(fetch.section.kind, SectionKind::Fields(_)))
     }
 }
