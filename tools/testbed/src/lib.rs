@@ -6,13 +6,14 @@
 //! | run cassmail | [`Cassmail`]; with ports, folder and store for a test, [`Server`] |
 //! | run other servers | [`Postfix`], [`Dovecot`], [`Pebble`], [`serve_smtp`], [`NameServer`] |
 //! | run LDAP servers | [`Slapd`], [`Samba`] |
-//! | talk to a server | [`Conversation`], [`Maildrop`], [`http_request`] |
+//! | talk to a server | [`Conversation`], [`Maildrop`], [`ImapClient`], [`http_request`] |
 //! | wait | [`Wait`] |
 //! | send unusual messages and compare them | [`Message`], [`delivery`] |
+//! | damage stored mail | [`StoredByte`] |
 //!
 //! This crate uses no crate of the product. Its users test the binary, and what they expect is
 //! written down a second time, on purpose. For the same reason it has its own small and strict SMTP
-//! sender and POP3 reader, with which clients are compared.
+//! sender and readers for POP3 and IMAP, with which clients are compared.
 //!
 //! A function that returns no `Result` panics if it fails or reaches its time limit.
 
@@ -27,10 +28,12 @@ mod authority;
 mod cassmail;
 mod configuration;
 mod corpus;
+mod damage;
 mod dovecot;
 mod enclosure;
 mod files;
 mod http;
+mod imap;
 mod instance;
 mod keyspace;
 mod later;
@@ -56,10 +59,12 @@ pub use authority::{Authority, Device, DeviceClient};
 pub use cassmail::{Cassmail, Readiness};
 pub use configuration::{Configuration, write_certificate};
 pub use corpus::{Message, generated, large, letter, refused, written};
+pub use damage::{StoredByte, deliver_to_bob, last_line, message_about};
 pub use dovecot::Dovecot;
 pub use enclosure::{EnclosedProgram, Enclosure, layers, library};
 pub use files::{create_folder, read_log, set_mode, tail};
 pub use http::{ask, ask_with, http_request, monitoring_page};
+pub use imap::{FetchedItems, ImapClient, ImapValue};
 pub use instance::Instance;
 pub use keyspace::Keyspace;
 pub use later::faketime;

@@ -76,6 +76,12 @@ pub fn pictures() -> Option<PathBuf> {
     variable("CASSMAIL_PICTURES").map(PathBuf::from)
 }
 
+/// The folder with the public test suites: `MAIL_TEST_SUITES`.
+pub fn public_suites() -> Option<PathBuf> {
+    let folder = variable("MAIL_TEST_SUITES").filter(|folder| !folder.is_empty());
+    folder.map(PathBuf::from)
+}
+
 /// The store under test: `CASSMAIL_STORE`, or the default of the binary.
 pub fn store() -> Option<String> {
     variable("CASSMAIL_STORE")

@@ -6,9 +6,9 @@ mod scene;
 use std::process::Command;
 use std::time::Duration;
 
-use cassmail_testbed::run;
+use cassmail_testbed::{last_line, run};
 
-use self::scene::{SUBJECTS, Scene, UNREADABLE, last_line};
+use self::scene::{SUBJECTS, Scene, UNREADABLE};
 use crate::endpoint::{ClientRun, Endpoint, POP3_WITH_TLS, POP3_WITHOUT_TLS, files};
 use crate::skip::present;
 

@@ -1,11 +1,11 @@
 //! A server with three unreadable messages between sound ones.
 
-use std::fs::{self, OpenOptions};
-use std::os::unix::fs::FileExt as _;
+use std::fs;
 use std::path::PathBuf;
 
 use cassmail_testbed::{
-    Configuration, Conversation, Maildrop, PASSWORD, Port, ProgramResult, Server, set_mode,
+    Configuration, Conversation, Maildrop, PASSWORD, Port, ProgramResult, Server, StoredByte,
+    last_line, message_about, set_mode,
 };
 use tempfile::TempDir;
 
@@ -18,19 +18,14 @@ pub(super) const SUBJECTS: [&str; 7] = [
 /// The subjects of the messages that cannot be read.
 pub(super) const UNREADABLE: [&str; 3] = ["small", "large", "keyless"];
 
-/// The last line of a message.
-pub(super) fn last_line(subject: &str) -> String {
-    format!("end of {subject}")
-}
-
 /// A server on the embedded store. Bob and Carol share all messages.
 pub(super) struct Scene {
     pub(super) server: Server,
     /// Has the key file and backups.
     pub(super) folder: TempDir,
     key_id: String,
-    /// The bytes that the damage changes, by their files and offsets.
-    damage: Vec<(PathBuf, u64)>,
+    /// The bytes that the damage changes.
+    damage: Vec<StoredByte>,
 }
 
 impl Scene {
@@ -62,7 +57,7 @@ impl Scene {
             scene.deliver(subject);
         }
         scene.damage = ["small", "large"]
-            .map(|subject| scene.position_of(&last_line(subject)))
+            .map(|subject| StoredByte::of(&scene.server, &last_line(subject)))
             .into();
         scene
     }
@@ -109,41 +104,15 @@ impl Scene {
     }
 
     fn deliver(&self, subject: &str) {
-        let lines = if subject == "large" { 20_000 } else { 1 };
-        let text = format!("{}\r\n", "x".repeat(50)).repeat(lines);
-        let message = format!("Subject: {subject}\r\n\r\n{text}{}\r\n", last_line(subject));
-
         let recipients = ["<bob@example.org>", "<carol@example.org>"].map(str::to_owned);
         let mut sender = Conversation::open(self.server.port(Port::Mx)).unwrap();
-        let wire = cassmail_testbed::stuffed(message.as_bytes());
+        let wire = cassmail_testbed::stuffed(message_about(subject).as_bytes());
         let reply = sender.hand_over_to_all("<ann@there.example>", &recipients, &wire);
         assert!(reply.unwrap().starts_with("250"));
     }
 
-    fn position_of(&self, text: &str) -> (PathBuf, u64) {
-        let segments = fs::read_dir(self.server.folder().join("data/bodies")).unwrap();
-        let position_in = |path: PathBuf| {
-            let bytes = fs::read(&path).ok()?;
-            let offset = bytes
-                .windows(text.len())
-                .position(|window| window == text.as_bytes())?;
-            Some((path, offset as u64))
-        };
-        segments
-            .map(|entry| entry.unwrap().path())
-            .find_map(position_in)
-            .expect("the text is stored in clear")
-    }
-
     fn flip_bits(&self) {
-        for (path, offset) in &self.damage {
-            let file = OpenOptions::new().read(true).write(true).open(path);
-            let file = file.unwrap();
-
-            let mut byte = [0];
-            file.read_exact_at(&mut byte, *offset).unwrap();
-            file.write_all_at(&[byte[0] ^ 1], *offset).unwrap();
-        }
+        self.damage.iter().for_each(StoredByte::flip);
     }
 }
 
