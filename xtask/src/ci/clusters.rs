@@ -116,7 +116,8 @@ pub(super) fn with_ldap(programs: &Programs) -> Result<Job> {
 pub(super) fn on_six_nodes(programs: &Programs) -> Result<Job> {
     Ok(TWO_BY_THREE.job(vec![
         Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
-        Step::tests(programs.test(END_TO_END, "clients")?, &[])?,
+        // A node on Cassandra serves no IMAP.
+        Step::tests(programs.test(END_TO_END, "clients")?, &["--skip", "imap::"])?,
         cut_apart()?,
     ]))
 }

@@ -47,6 +47,12 @@ pub(crate) const POP3_WITH_TLS: [Endpoint; 2] = [
     Endpoint::new(Port::Pop3s, TlsMode::Implicit, "carol"),
 ];
 
+/// The port for IMAP with STARTTLS.
+pub(crate) const IMAP: Endpoint = Endpoint::new(Port::Imap, TlsMode::Upgrade, "bob");
+
+/// The port for IMAP with TLS from the first octet.
+pub(crate) const IMAPS: Endpoint = Endpoint::new(Port::Imaps, TlsMode::Implicit, "bob");
+
 impl Endpoint {
     const fn new(port: Port, tls: TlsMode, account: &'static str) -> Self {
         Self { port, tls, account }

@@ -15,6 +15,7 @@ mod endpoint;
 mod fetchers;
 mod greylisting;
 mod hellos;
+mod imap;
 mod limits;
 mod logins;
 mod maildrop;

@@ -174,14 +174,21 @@ impl ClientRun<'_> {
             self.certificate().display(),
             self.home.display()
         );
+        run_successfully(&mut self.mutt_command(&config), b"");
+    }
+
+    /// A command for mutt in a terminal, with nothing but this configuration.
+    pub(crate) fn mutt_command(&self, config: &str) -> Command {
         let config = self.write("muttrc", config.as_bytes());
 
         // The FIFO keeps the terminal's input open: mutt would take end of file for a key press.
         let terminal = format!(
-            "mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
+            "rm -f keys && mkfifo keys && exec script -qec 'mutt -F {}' /dev/null <> keys",
             config.display()
         );
-        run_successfully(self.command("sh").args(["-c", &terminal]), b"");
+        let mut command = self.command("sh");
+        command.args(["-c", &terminal]);
+        command
     }
 }
 
