@@ -3,6 +3,8 @@
 //! A script that runs at its start calls what its buttons call; see `work.cfg`. Thunderbird is
 //! restarted between the steps, so it knows only what it has saved about the server.
 
+mod imap;
+
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -127,7 +129,7 @@ impl Thunderbird {
         let enclosure = Enclosure::new(layers, folder.join("enclosure"));
         enclosure.write(
             "/usr/lib/thunderbird/cassmail.cfg",
-            include_str!("work.cfg"),
+            concat!(include_str!("work.cfg"), include_str!("imap.js")),
         );
         let preferences = "/usr/lib/thunderbird/defaults/pref/autoconfig.js";
         enclosure.write(preferences, include_str!("autoconfig.js"));

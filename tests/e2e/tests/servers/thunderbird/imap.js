@@ -1,0 +1,157 @@
+
+// The steps for an account with IMAP. This file is appended to `work.cfg`. Each step returns a
+// number: that of the messages in the inbox, unless it says otherwise.
+
+// Starts an operation with a listener, and waits for its end.
+function runUrl(start) {
+  return new Promise((resolve, reject) => {
+    start({
+      QueryInterface: ChromeUtils.generateQI(["nsIUrlListener"]),
+      OnStartRunningUrl() {},
+      OnStopRunningUrl(_url, status) {
+        ended(resolve, reject, status);
+      },
+    });
+  });
+}
+
+// A click on the folder.
+function openFolder(inbox) {
+  const folder = inbox.QueryInterface(Ci.nsIMsgImapMailFolder);
+  return runUrl(listener => folder.updateFolderWithListener(null, listener));
+}
+
+// "View Source": the bytes of a message, or null if it cannot be fetched.
+function source(services, message) {
+  const uri = message.folder.getUriForMsg(message);
+  const reader = Cc["@mozilla.org/binaryinputstream;1"].createInstance(Ci.nsIBinaryInputStream);
+  let bytes = "";
+  return new Promise(resolve => {
+    const listener = {
+      QueryInterface: ChromeUtils.generateQI(["nsIStreamListener"]),
+      onStartRequest() {},
+      onDataAvailable(_request, stream, _offset, count) {
+        reader.setInputStream(stream);
+        bytes += reader.readBytes(count);
+      },
+      onStopRequest(_request, status) {
+        resolve(status === 0 ? bytes : null);
+      },
+    };
+    // After a broken connection, only the listener of the URL learns of the failure.
+    const service = services.messageServiceFromURI(uri);
+    runUrl(urlListener => service.streamMessage(uri, listener, null, urlListener, false, "")).catch(
+      () => resolve(null)
+    );
+  });
+}
+
+// Writes each message to a file that is named after its UID. Returns the number of files.
+async function readAll(services, inbox) {
+  let count = 0;
+  for (const message of [...inbox.messages]) {
+    const bytes = await source(services, message);
+    if (bytes) {
+      write(`${task.answer}.${message.messageKey}`, bytes);
+      count += 1;
+    }
+  }
+  return count;
+}
+
+// "Search Messages" for "Body contains", with "Run search on server". Returns the number of hits.
+function searchOnServer(inbox, text) {
+  const session = Cc["@mozilla.org/messenger/searchSession;1"].createInstance(
+    Ci.nsIMsgSearchSession
+  );
+  const term = session.createTerm();
+  term.attrib = Ci.nsMsgSearchAttrib.Body;
+  term.op = Ci.nsMsgSearchOp.Contains;
+  term.value = Object.assign(term.value, { attrib: term.attrib, str: text });
+  session.appendTerm(term);
+  session.addScopeTerm(Ci.nsMsgSearchScope.onlineMail, inbox);
+
+  let hits = 0;
+  return new Promise((resolve, reject) => {
+    session.registerListener({
+      QueryInterface: ChromeUtils.generateQI(["nsIMsgSearchNotify"]),
+      onNewSearch() {},
+      onSearchHit() {
+        hits += 1;
+      },
+      onSearchDone(status) {
+        ended(() => resolve(hits), reject, status);
+      },
+    });
+    session.search(null);
+  });
+}
+
+// A file that is dragged into the folder.
+function upload(inbox, path) {
+  const { MailUtils } = ChromeUtils.importESModule("resource:///modules/MailUtils.sys.mjs");
+  const file = Cc["@mozilla.org/file/local;1"].createInstance(Ci.nsIFile);
+  file.initWithPath(path);
+  return MailUtils.copyFileMessageAsync(file, inbox, null);
+}
+
+// Waits for a new message, without asking for it.
+function newMail(services) {
+  return new Promise(resolve => {
+    services.mfn.addListener({ msgAdded: resolve }, services.mfn.msgAdded);
+    write(task.answer + ".waiting", "");
+  });
+}
+
+async function imapStep(services, inbox, step) {
+  const [verb, ...words] = step.split(" ");
+  const argument = words.join(" ");
+  const [first] = inbox.messages;
+  if (verb == "open") {
+    await openFolder(inbox);
+  } else if (verb == "try-download") {
+    // "Download Now". Returns the number of messages that are there for offline use.
+    await runUrl(listener => inbox.downloadAllForOffline(listener, null)).catch(() => {});
+    return [...inbox.messages].filter(one => one.flags & Ci.nsMsgMessageFlags.Offline).length;
+  } else if (verb == "read") {
+    return readAll(services, inbox);
+  } else if (verb == "search") {
+    return searchOnServer(inbox, argument);
+  } else if (verb == "count-starred") {
+    return [...inbox.messages].filter(message => message.isFlagged).length;
+  } else if (verb == "star") {
+    inbox.markMessagesRead([first], true);
+    inbox.markMessagesFlagged([first], true);
+  } else if (verb == "tag") {
+    inbox.addKeywordsToMessages([first], argument);
+  } else if (verb == "upload") {
+    await upload(inbox, argument);
+  } else if (verb == "delete") {
+    await deleteFirst(inbox);
+  } else if (verb == "compact") {
+    await runUrl(listener => inbox.compact(listener, null));
+  } else if (verb == "wait") {
+    await newMail(services);
+  } else {
+    throw new Error("no such step: " + step);
+  }
+  return [...inbox.messages].length;
+}
+
+async function workByImap(services, server) {
+  server.password = task.password;
+
+  // Otherwise the first step would list the folders, and take the end of that for its own. The
+  // listing fails if the server refuses to create the folder Trash.
+  const root = server.rootFolder;
+  await runUrl(listener => services.imap.discoverAllFolders(root, listener, null)).catch(() => {});
+
+  const inbox = root.subFolders.find(folder =>
+    folder.getFlag(Ci.nsMsgFolderFlags.Inbox)
+  );
+  const counts = [];
+  for (const step of task.steps) {
+    counts.push(await imapStep(services, inbox, step));
+  }
+  return "well " + counts.join(" ");
+}
