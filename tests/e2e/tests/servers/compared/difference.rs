@@ -88,7 +88,7 @@ impl Difference {
 
 /// A row of the table: inputs, what both servers do, and why.
 #[derive(Debug)]
-struct Reason {
+pub(super) struct Reason {
     /// Names of inputs; `*` stands for any text.
     inputs: Vec<String>,
     ours: String,
@@ -97,10 +97,13 @@ struct Reason {
 
 impl Reason {
     fn explains(&self, difference: &Difference) -> bool {
-        let is_named = |name: &String| matches(name, &difference.input);
         self.ours == difference.ours
             && self.theirs == difference.theirs
-            && self.inputs.iter().any(is_named)
+            && self.names(&difference.input)
+    }
+
+    pub(super) fn names(&self, input: &str) -> bool {
+        self.inputs.iter().any(|name| matches(name, input))
     }
 }
 
@@ -131,7 +134,7 @@ impl AddAssign for ComparisonResult {
 /// Fails if a difference has no row in the table, or a row has no difference any more.
 pub(super) fn judge(outcome: &ComparisonResult) {
     let ComparisonResult { tried, differences } = outcome;
-    let reasons = reasons();
+    let reasons = reasons(SECTION, INPUTS);
     let mut unexplained = Vec::new();
     let mut explained: BTreeMap<usize, Vec<&Difference>> = BTreeMap::new();
     for difference in differences {
@@ -166,13 +169,14 @@ pub(super) fn judge(outcome: &ComparisonResult) {
     );
 }
 
-fn reasons() -> Vec<Reason> {
+/// The rows below a heading of the page, each with its paragraph of `inputs`.
+pub(super) fn reasons(heading: &str, inputs: &str) -> Vec<Reason> {
     let page = std::fs::read_to_string(DOCUMENT_PATH).expect("the page is there");
-    let (_, section) = page.split_once(SECTION).expect("the section is there");
+    let (_, section) = page.split_once(heading).expect("the section is there");
     let section = section.split("\n## ").next().unwrap_or_default();
     let is_row = |line: &&str| line.starts_with("| ") && !line.starts_with("| cassmail |");
     let rows: Vec<&str> = section.lines().filter(is_row).collect();
-    let paragraphs: Vec<&str> = INPUTS.split("\n\n").skip(1).collect();
+    let paragraphs: Vec<&str> = inputs.split("\n\n").skip(1).collect();
     assert_eq!(
         rows.len(),
         paragraphs.len(),
@@ -213,7 +217,11 @@ fn matches(pattern: &str, text: &str) -> bool {
 
 #[test]
 fn each_row_of_the_page_has_its_inputs() {
-    assert!(reasons().iter().all(|reason| !reason.inputs.is_empty()));
+    assert!(
+        reasons(SECTION, INPUTS)
+            .iter()
+            .all(|reason| !reason.inputs.is_empty())
+    );
 }
 
 #[test]

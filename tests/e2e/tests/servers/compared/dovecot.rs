@@ -13,6 +13,7 @@ use super::PEOPLE;
 pub(crate) struct Dovecot {
     pop3: u16,
     pop3s: u16,
+    imap: u16,
     lmtp: u16,
     login: u16,
     people: PathBuf,
@@ -57,7 +58,7 @@ impl Dovecot {
             &enclosure.file(&chain),
             &enclosure.file(&key),
         );
-        let [pop3, pop3s, lmtp, login] = [(); 4].map(|()| free_port());
+        let [pop3, pop3s, imap, lmtp, login] = [(); 5].map(|()| free_port());
         let people = enclosure.file(PEOPLE_FOLDER);
         create_folder(&people, 0o777);
         let home = cassmail_testbed::Dovecot::new(SETTINGS)
@@ -67,12 +68,15 @@ impl Dovecot {
             .certificate(&chain, &key)
             .listen("pop3-login", "pop3", pop3)
             .listen("pop3-login", "pop3s", pop3s)
+            .listen("imap-login", "imap", imap)
+            .listen("imap-login", "imaps", 0)
             .listen("lmtp", "lmtp", lmtp)
             .listen("auth", "login", login)
             .start(&enclosure, "local.conf", pop3);
         Self {
             pop3,
             pop3s,
+            imap,
             lmtp,
             login,
             people,
@@ -83,6 +87,7 @@ impl Dovecot {
 
     pub(crate) fn port(&self, port: Port) -> u16 {
         match port {
+            Port::Imap => self.imap,
             Port::Lmtp => self.lmtp,
             Port::Pop3s => self.pop3s,
             _ => self.pop3,

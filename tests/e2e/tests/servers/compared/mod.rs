@@ -3,13 +3,14 @@
 //!
 //! The test compares what they accept, refuse, store and deliver. `docs/engineering/differences.md`
 //! has a reason for each difference; `cargo lab compare` prints them all. [`sending`] is the
-//! comparison for mail to other servers.
+//! comparison for mail to other servers, and [`imap`] that for IMAP.
 //!
 //! Read first: [`exchange`], [`difference`].
 
 mod difference;
 pub(crate) mod dovecot;
 mod exchange;
+mod imap;
 mod messages;
 mod postfix;
 mod reply;
