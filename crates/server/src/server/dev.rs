@@ -310,7 +310,7 @@ impl ImapLines {
         let imap = address_of("imap").map(|imap| format!("IMAP         {imap}   (STARTTLS)\n"));
         let imaps = address_of("imaps").map(|imaps| format!("IMAPS        {imaps}   (TLS)\n"));
         let command = address_of("imaps").map(|imaps| {
-            format!("  curl --insecure --user bob:{PASSWORD} 'imaps://{imaps}/INBOX;UID=1'\n")
+            format!("  curl --insecure --user bob:{PASSWORD} 'imaps://{imaps}/INBOX;MAILINDEX=1'\n")
         });
 
         Self {

@@ -117,7 +117,7 @@ fn development_mode_shows_a_command_for_imaps_and_refuses_logins_in_clear() {
     });
     server.logged("service.started", 0);
     let url = format!(
-        "'imaps://127.0.0.1:{}/INBOX;UID=1'",
+        "'imaps://127.0.0.1:{}/INBOX;MAILINDEX=1'",
         server.port(Port::Imaps)
     );
     assert!(server.stdout().contains(&url), "{}", server.stdout());
