@@ -66,7 +66,7 @@ fn mbsync_gets_the_other_messages() {
         attempt(mbsync(client));
         assert_eq!(Maildir::of(client).overview(), ["first", "second", "third"]);
 
-        // mbsync does not ask again for a message that was refused, but does not delete it either.
+        // Until the server renumbers the message, mbsync neither asks for it nor deletes it.
         byte.flip();
         run_successfully(&mut mbsync(client), b"");
         assert_eq!(Maildir::of(client).overview(), ["first", "second", "third"]);
