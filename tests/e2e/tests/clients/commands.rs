@@ -13,17 +13,21 @@ fn the_commands_that_are_printed_send_a_mail_and_fetch_it() {
         return;
     }
     let server = Server::start(Options::default());
-    let [send, fetch] = printed(&server);
+    let [send, _] = printed(&server);
     shell(&send);
-    let fetched = shell(&fetch);
-    assert!(
-        fetched.starts_with("Return-Path: <alice@example.org>\r\n"),
-        "{fetched}"
-    );
-    assert!(
-        fetched.ends_with("Subject: hello\r\n\r\nIt works.\r\n"),
-        "{fetched}"
-    );
+
+    // By POP3, and by IMAP if the store serves it.
+    for fetch in &commands(&server.stdout())[1..] {
+        let fetched = shell(fetch);
+        assert!(
+            fetched.starts_with("Return-Path: <alice@example.org>\r\n"),
+            "{fetched}"
+        );
+        assert!(
+            fetched.ends_with("Subject: hello\r\n\r\nIt works.\r\n"),
+            "{fetched}"
+        );
+    }
 }
 
 #[test]
@@ -41,8 +45,10 @@ fn the_readme_has_the_commands_that_are_printed() {
     assert_eq!(commands(&first_section.replace("\\\n", " ")), as_usual);
 }
 
+/// The commands for SMTP and POP3.
 fn printed(server: &Server) -> [String; 2] {
-    let printed = commands(&server.stdout());
+    let mut printed = commands(&server.stdout());
+    printed.retain(|command| !command.contains("imaps://"));
     printed
         .try_into()
         .expect("one command to send, one to fetch")
