@@ -25,4 +25,4 @@ mod mailbox;
 mod service;
 
 pub use handler::ImapHandler;
-pub use service::{ImapOptions, ImapService};
+pub use service::{ImapOptions, ImapService, SpareSpace};

@@ -1,5 +1,6 @@
 //! What all IMAP sessions of a process share.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,13 @@ const MAX_CONCURRENT_SEARCHES: usize = 4;
 /// A new epoch of UIDs begins with the next full second, unless the clock is wrong.
 const MAX_EPOCH_WAIT: Duration = Duration::from_secs(1);
 
+/// The space that COPY and MOVE may take. A few bytes of them can write gigabytes, and an account
+/// may have no quota, so they have to stop before the deliveries of all others do.
+pub trait SpareSpace: Debug + Send + Sync {
+    /// The bytes that are spare now; `None` if that is not known.
+    fn bytes(&self) -> Option<u64>;
+}
+
 /// Options of the IMAP service.
 #[derive(Debug, Clone)]
 pub struct ImapOptions {
@@ -25,6 +33,8 @@ pub struct ImapOptions {
     pub sessions_per_account: usize,
     /// How long a client waits for the answer to a change.
     pub reply_timeout: Duration,
+    /// Measures the space for copies; `None` if the mail is not on a disk of this machine.
+    pub spare_space: Option<Arc<dyn SpareSpace>>,
 }
 
 /// Creates the handlers of IMAP sessions.

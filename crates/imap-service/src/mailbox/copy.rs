@@ -137,13 +137,16 @@ impl Mailbox {
 
     /// Returns only when no copy is under way any more, also after a failure.
     async fn copy_all(&self, plan: &[PlannedCopy], mode: CopyMode) -> Result<(), Refusal> {
+        let size = plan
+            .iter()
+            .map(|copy| weight(copy.original.entry.size, &copy.original.attributes.flags))
+            .sum();
+        self.check_spare_space(size)?;
+
         let quota = self.quota().await?;
         let quota = match mode {
             CopyMode::Copy => {
-                let originals = plan.iter().map(|copy| &copy.original);
-                let weights =
-                    originals.map(|message| weight(message.entry.size, &message.attributes.flags));
-                self.check_trash(&quota, weights.sum()).await?;
+                self.check_trash(&quota, size).await?;
                 Some(&quota)
             }
             CopyMode::Move => self.check_quota_for_move(&quota).await.map(|()| None)?,

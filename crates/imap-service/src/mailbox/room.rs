@@ -1,4 +1,5 @@
-//! Whether a mailbox has room for what its owner stores: its quota, and the limits of its folder.
+//! Whether a mailbox has room for what its owner stores: its quota, the limits of its folder, and
+//! the disk.
 
 use std::sync::atomic::Ordering;
 
@@ -51,6 +52,18 @@ impl Mailbox {
             messages,
             self.account.inbox_sessions.load(Ordering::Relaxed),
         )
+    }
+
+    /// Checks that copies of this [`weight`] leave room on the disk for deliveries.
+    pub(super) fn check_spare_space(&self, size: u64) -> Result<(), Refusal> {
+        let space = self.service.options.spare_space.as_ref();
+        let spare = space.and_then(|space| space.bytes());
+        if spare.is_some_and(|spare| size > spare) {
+            let text = "copy refused: the rest of the disk is kept for new mail";
+            self.events().refused(RejectReason::StoreFull, &text);
+            return Err(Refusal::StoreFull);
+        }
+        Ok(())
     }
 
     /// Checks that the owner may store messages of this [`weight`], as far as their trash is

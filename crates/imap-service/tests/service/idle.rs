@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use cassmail_faulty_store::{At, Verb};
 use cassmail_mail::Clock as _;
-use cassmail_store_embedded::{Embedded, Options};
 use cassmail_wire::{Handler as _, ProtocolSession as _};
 
 use crate::connection::Imap;
@@ -38,13 +37,8 @@ async fn assert_wakes<T>(imap: &mut Imap, change: impl Future<Output = T>, respo
 #[tokio::test]
 async fn idle_wakes_on_a_delivery_on_flags_and_on_a_removal_by_either_protocol() {
     let folder = tempfile::tempdir().unwrap();
-    let embedded = Embedded::open(&Options::small(folder.path())).unwrap();
-    let nodes = [
-        TestNode::new().await,
-        TestNode::over(Arc::new(embedded)).await,
-    ];
 
-    for node in nodes {
+    for node in TestNode::on_each_store(folder.path()).await {
         let mut other = node.select().await;
         let imap = &mut node.select().await;
         imap.run("IDLE").await;

@@ -1,10 +1,11 @@
 //! The services for tests: a store that follows a script, the account bob, and a manual clock.
 
-use std::sync::Arc;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cassmail_faulty_store::{FaultyStore, InjectedFault, Script};
-use cassmail_imap_service::{ImapOptions, ImapService};
+use cassmail_imap_service::{ImapOptions, ImapService, SpareSpace};
 use cassmail_mail::{
     AccountId, Address, Attributes, Clock as _, Delivery, IdMinter, ManualClock, NodeId, Owner,
     ReversePath, Secret, UnixTime,
@@ -13,6 +14,7 @@ use cassmail_outbound::CpuWork;
 use cassmail_service::administration::accounts::NewPassword;
 use cassmail_service::{ServiceOptions, Services};
 use cassmail_store::{ErrorKind, MemoryStore, Reason, Store, StoreResult, Timeout};
+use cassmail_store_embedded::{Embedded, Options};
 use cassmail_telemetry::Metrics;
 use cassmail_wire::sasl::BearerOffer;
 use cassmail_wire::{ChannelBindings, Peer, SessionId, Source, TlsParameters, TlsVersion};
@@ -43,7 +45,24 @@ pub(crate) struct TestNode {
     pub(crate) clock: ManualClock,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) bob: AccountId,
+    pub(crate) disk: Arc<TestDisk>,
     imap: Arc<ImapService>,
+}
+
+/// A disk whose spare space is unknown until a test sets it.
+#[derive(Debug, Default)]
+pub(crate) struct TestDisk(Mutex<Option<u64>>);
+
+impl TestDisk {
+    pub(crate) fn set_spare(&self, bytes: u64) {
+        *self.0.lock().unwrap() = Some(bytes);
+    }
+}
+
+impl SpareSpace for TestDisk {
+    fn bytes(&self) -> Option<u64> {
+        *self.0.lock().unwrap()
+    }
 }
 
 /// A message as the store has it.
@@ -65,6 +84,12 @@ impl TestNode {
             node.deliver(&message(subject)).await;
         }
         node
+    }
+
+    /// A node in memory, and one on an embedded store in this folder.
+    pub(crate) async fn on_each_store(folder: &Path) -> [Self; 2] {
+        let embedded = Embedded::open(&Options::small(folder)).unwrap();
+        [Self::new().await, Self::over(Arc::new(embedded)).await]
     }
 
     pub(crate) async fn over(store: Arc<dyn Store>) -> Self {
@@ -95,9 +120,11 @@ impl TestNode {
         let added = administration.add_domain(domain, Some(address("bob")));
         Box::pin(added).await.unwrap();
 
+        let disk = Arc::new(TestDisk::default());
         let imap_options = ImapOptions {
             sessions_per_account: SESSIONS_PER_ACCOUNT,
             reply_timeout: TIMEOUT,
+            spare_space: Some(disk.clone()),
         };
         Self {
             bob: Box::pin(create_account(&services, "bob")).await,
@@ -107,6 +134,7 @@ impl TestNode {
             script,
             clock,
             metrics,
+            disk,
         }
     }
 

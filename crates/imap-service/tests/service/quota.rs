@@ -38,7 +38,8 @@ pub(crate) async fn limit_size(node: &TestNode, max: u64) {
 }
 
 async fn set_quota(node: &TestNode, change: QuotaChange) {
-    let (administration, bob) = (&node.services.administration, address("bob"));
+    let administration = &node.services.administration;
+    let bob = address("bob");
     administration.set_quota(&bob, change).await.unwrap();
 }
 
@@ -182,4 +183,23 @@ async fn a_full_store_takes_no_new_text_but_lets_its_users_read_and_remove_mail(
         imap.ok(command).await;
     }
     imap.ok(&upload).await;
+}
+
+#[tokio::test]
+async fn copies_without_a_quota_leave_the_rest_of_the_disk_to_new_mail() {
+    let node = TestNode::with_mail(&["one", "two"]).await;
+    let mut imap = node.select().await;
+    let before = node.stored().await;
+
+    node.disk.set_spare(message("one").len() as u64);
+    for command in ["COPY 1:* INBOX", "MOVE 1:* INBOX"] {
+        imap.run(command).await.assert_no("UNAVAILABLE");
+        assert_eq!(node.stored().await, before);
+    }
+    node.deliver(&message("three")).await;
+    imap.ok(&append("", &message("four"))).await;
+
+    node.disk.set_spare(1024 * 1024);
+    imap.ok("COPY 1:* INBOX").await;
+    assert_eq!(node.stored().await.len(), 8);
 }

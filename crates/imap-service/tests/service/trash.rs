@@ -25,7 +25,8 @@ async fn trashed(node: &TestNode) -> u64 {
 
 async fn restore(node: &TestNode) {
     node.clock.advance(Duration::from_hours(1));
-    let (importer, bob) = (&node.services.importer, address("bob"));
+    let importer = &node.services.importer;
+    let bob = address("bob");
     let report = importer.restore_trash(&bob, &TrashRestore::default()).await;
     assert_eq!(report.unwrap().restored, 1);
 }
@@ -46,13 +47,8 @@ async fn expunge_and_close_fill_the_trash_and_move_does_not() {
 #[tokio::test]
 async fn a_restored_message_is_new_mail_with_its_date_and_its_flags_except_deleted() {
     let folder = tempfile::tempdir().unwrap();
-    let embedded = Embedded::open(&Options::small(folder.path())).unwrap();
-    let nodes = [
-        TestNode::new().await,
-        TestNode::over(Arc::new(embedded)).await,
-    ];
 
-    for node in nodes {
+    for node in TestNode::on_each_store(folder.path()).await {
         turn_trash_on(&node).await;
         let mut imap = node.select().await;
         let attributes = "(\\Seen \\Deleted $Work) \"01-Feb-2020 10:00:00 +0000\"";

@@ -1,12 +1,15 @@
 //! The options for IMAP: of its sessions, of its service, and of its connections.
 
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_config::{Listener, Settings};
+use cassmail_config::{Listener, Settings, StoreKind};
 use cassmail_imap::{ClearTextLogin, Limits, Options, TlsOffer};
-use cassmail_imap_service::ImapOptions;
+use cassmail_imap_service::{ImapOptions, SpareSpace};
 use cassmail_net::PoolLimits;
 
+use super::disk_space::DiskSpace;
 use super::{TlsAvailability, sasl_offer};
 
 /// The options for the sessions of an IMAP listener.
@@ -37,9 +40,34 @@ pub(crate) fn session_options(
 
 /// The options of the service that all IMAP listeners share.
 pub(crate) fn service_options(settings: &Settings) -> ImapOptions {
+    let disk = EmbeddedDisk {
+        data_dir: settings.identity.data_dir.clone(),
+        low_water: settings.embedded.low_water.0,
+    };
+    let spare_space: Option<Arc<dyn SpareSpace>> = match settings.store.kind {
+        StoreKind::Embedded => Some(Arc::new(disk)),
+        StoreKind::Memory | StoreKind::Cassandra => None,
+    };
+
     ImapOptions {
         sessions_per_account: settings.imap.sessions_per_account as usize,
         reply_timeout: Duration::from_mins(1),
+        spare_space,
+    }
+}
+
+/// The disk of the embedded store.
+#[derive(Debug)]
+struct EmbeddedDisk {
+    data_dir: PathBuf,
+    low_water: u64,
+}
+
+impl SpareSpace for EmbeddedDisk {
+    /// Deliveries stop at `low_water`. Copies leave them as much again.
+    fn bytes(&self) -> Option<u64> {
+        let disk = DiskSpace::of(&self.data_dir)?;
+        Some(disk.free.saturating_sub(self.low_water.saturating_mul(2)))
     }
 }
 
