@@ -409,7 +409,8 @@ mod tests {
     fn the_octets_of_a_pool_raise_only_its_own_load_and_the_gauge_shows_all() {
         let process = budget(100, 1000 * KIB);
         let pool = pool_of(&process, 50, 500 * KIB);
-        let (mut of_pool, mut of_process) = (pool.share(), process.share());
+        let mut of_pool = pool.share();
+        let mut of_process = process.share();
         of_pool.hold(5000 * KIB);
         of_process.hold(10 * KIB);
         assert_eq!((pool.load(), process.load()), (Load::Full, Load::Usual));

@@ -69,7 +69,8 @@ impl Attempt {
 /// ends. Asserts what holds for all commands, and returns the attempts. `after` is the mailbox that
 /// the command leaves.
 async fn attempts(command: &str, after: &[(&str, &str)]) -> Vec<Attempt> {
-    let (before, after) = (mailbox(&BEFORE), mailbox(after));
+    let before = mailbox(&BEFORE);
+    let after = mailbox(after);
     let (node, mut imap) = prepare().await;
     imap.ok(command).await;
     assert_eq!(node.stored().await, after);

@@ -43,7 +43,8 @@ fn unique_id() -> Uidl {
 }
 
 async fn store_imported(node: &TestNode, hours_ago: u64) {
-    let (importer, ann) = (&node.services.importer, address("ann"));
+    let importer = &node.services.importer;
+    let ann = address("ann");
     let received_at = UnixTime::from_secs(START.as_secs() - 3600 * hours_ago);
     let mut writer = importer
         .message(&ann, unique_id(), received_at)

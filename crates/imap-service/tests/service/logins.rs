@@ -129,7 +129,8 @@ async fn a_token_opens_the_mailbox_until_it_expires() {
 #[tokio::test]
 async fn an_app_password_opens_imap_only_if_it_is_made_for_it() {
     let node = TestNode::new().await;
-    let (administration, bob) = (&node.services.administration, address("bob"));
+    let administration = &node.services.administration;
+    let bob = address("bob");
 
     for (name, services, is_accepted) in [
         (

@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn imap_is_stored_next_to_the_list_and_only_if_it_is_in_the_set() {
-        let (pop3, imap) = (LoginService::Pop3, LoginService::Imap);
+        let pop3 = LoginService::Pop3;
+        let imap = LoginService::Imap;
         assert_eq!(encoded(&[pop3, pop3]), r#"{"services":["pop3"]}"#);
         assert_eq!(encoded(&[imap]), r#"{"services":[],"imap":true}"#);
         assert_eq!(

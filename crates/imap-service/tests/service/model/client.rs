@@ -421,7 +421,9 @@ impl Client {
 
     fn take_reply(&mut self, command: &str, begin: u64, reply: Reply) -> Exchange {
         let end = self.world.history.borrow_mut().tick();
-        let (number, lines, completion) = (self.number, reply.lines(), &reply.completion);
+        let number = self.number;
+        let lines = reply.lines();
+        let completion = &reply.completion;
         let entry = format!("{begin}-{end} #{number} {command:.70?} {lines:?} {completion}");
         self.world.history.borrow_mut().transcript.push(entry);
 

@@ -65,7 +65,8 @@ fn compare(messages: &[Message]) -> Option<Vec<Difference>> {
         differences.extend(searches::in_message(&mut sessions, uid, message));
     }
 
-    let (tried, count) = (messages.len(), differences.len());
+    let tried = messages.len();
+    let count = differences.len();
     say(&format!(
         "{tried} messages, {count} differences to Dovecot in IMAP"
     ));
