@@ -36,6 +36,7 @@ use crate::cluster::session::{CqlChange, Deadline};
 use crate::error::{Verb, Verdict, unexpected_answer, verdict_of};
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
+use crate::replicas::guard::Setbacks;
 use crate::rows::{Micros, bigint, octets, row};
 use crate::statements::Cql;
 
@@ -83,6 +84,8 @@ pub(super) struct Numbering<'a> {
     pub(super) settled_next: Option<i64>,
     /// How many attempts before this one have lost, or have taken over another node's claim.
     pub(super) conflicts: u32,
+    /// What was known of the replicas before the first read of this attempt.
+    pub(super) setbacks: Setbacks,
 }
 
 /// The result of a look at the head.
@@ -270,11 +273,11 @@ impl Numbering<'_> {
         if !has_won(claim, &head) {
             return Ok(ClaimOutcome::Lost);
         }
-        if self.lane == Lane::Final {
-            let current = replicas.current_losses().await;
-            if current.map_err(|error| unexpected_answer(NUMBER, error))? != losses {
-                return Ok(ClaimOutcome::Lost);
-            }
+
+        // The claim may have succeeded only because the data center that held it up was removed.
+        replicas.check_reads_since(NUMBER, self.setbacks).await?;
+        if self.lane == Lane::Final && replicas.losses() != losses {
+            return Ok(ClaimOutcome::Lost);
         }
 
         let skipped_for = (gap > 0 && self.lane == Lane::Final).then_some(losses);

@@ -25,6 +25,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::{Verb, closing, corrupt, unexpected_answer};
 use crate::mail::buckets::BucketDirectory;
+use crate::replicas::guard::Setbacks;
 use crate::rows::{Micros, bigint, row};
 use crate::statements::Cql;
 
@@ -192,7 +193,7 @@ impl<'a> Refresh<'a> {
                     Step::TakeOver(end)
                 }
                 Look::Settled(head) => {
-                    self.update_view(head.clone()).await?;
+                    self.update_view(head.clone(), numbering.setbacks).await?;
                     let Some(candidates) = self.candidates(&head) else {
                         return Ok(());
                     };
@@ -251,6 +252,7 @@ impl<'a> Refresh<'a> {
             lane,
             settled_next: settled.filter(|head| head.lane == lane).map(Head::next),
             conflicts,
+            setbacks: self.core.session.replicas.setbacks(),
         }
     }
 
@@ -272,19 +274,18 @@ impl<'a> Refresh<'a> {
     }
 
     /// Brings the view to the state of a settled head.
-    async fn update_view(&mut self, head: Head) -> StoreResult<()> {
+    async fn update_view(&mut self, head: Head, setbacks: Setbacks) -> StoreResult<()> {
         let folder = self.folder;
         let uid_next = u32::try_from(head.next()).ok().and_then(Uid::new);
         let uid_next = uid_next.filter(|&next| next >= folder.latest().uid_next());
         let Some(uid_next) = uid_next else {
-            // The removal of an account deletes the head, too.
-            self.check_account().await?;
+            self.check_absence(setbacks).await?;
             return Err(corrupt(REFRESH, ROLLED_BACK));
         };
 
         let now = self.core.clock().now();
         let (scope, stale) = folder.staleness.lock().take(now);
-        let listing = self.list(head, scope, &stale).await;
+        let listing = self.list(head, scope, &stale, setbacks).await;
         let listing =
             listing.inspect_err(|_| folder.staleness.lock().restore(scope, stale, now))?;
 
@@ -327,6 +328,7 @@ impl<'a> Refresh<'a> {
         head: Head,
         scope: Scope,
         stale: &BTreeSet<MessageId>,
+        setbacks: Setbacks,
     ) -> StoreResult<Listing> {
         let core = self.core;
         let key = self.folder.key;
@@ -337,6 +339,7 @@ impl<'a> Refresh<'a> {
         };
         let usable = |old: &&Baseline| scope != Scope::All && old.is_comparable_with(&head);
         let old = self.baseline.as_ref().filter(usable);
+        let has_new_uids = old.is_some_and(|old| old.head.next() != head.next());
 
         let start = old.and_then(|old| old.directory_start(&head, scope, stale));
         let (start, directory) = self.read_directory(start).await?;
@@ -358,9 +361,12 @@ impl<'a> Refresh<'a> {
         let retired = known.filter(|bucket| !baseline.buckets.contains_key(bucket));
         rows.extend(retired.map(|&bucket| (bucket, Vec::new())));
 
-        // The account may have been removed since its directory was read, and its mail with it.
         if old.is_none() || self.folder.rows.lock().loses_messages_by(&rows) {
-            self.check_account().await?;
+            self.check_absence(setbacks).await?;
+        } else if has_new_uids {
+            // A message that is missed now would later appear below UIDNEXT.
+            let replicas = &core.session.replicas;
+            replicas.check_reads_since(REFRESH, setbacks).await?;
         }
         Ok(Listing {
             baseline,
@@ -386,10 +392,16 @@ impl<'a> Refresh<'a> {
         Ok((None, core.existing_directory(REFRESH, key).await?))
     }
 
-    async fn check_account(&self) -> StoreResult<()> {
+    /// Fails if rows may be absent for another cause than the removal of their mail: replicas were
+    /// empty, or the account has been removed since its directory was read.
+    async fn check_absence(&self, setbacks: Setbacks) -> StoreResult<()> {
         let account = self.folder.key.account_of_inbox();
         let lifecycle = self.core.mailbox_head(REFRESH, account).await?.lifecycle;
-        if self.core.exists(REFRESH, account, lifecycle).await? {
+        let exists = self.core.exists(REFRESH, account, lifecycle).await?;
+
+        let replicas = &self.core.session.replicas;
+        replicas.check_reads_since(REFRESH, setbacks).await?;
+        if exists {
             Ok(())
         } else {
             Err(StoreError::new(ErrorKind::Missing, REFRESH))

@@ -60,8 +60,11 @@ impl UidLists for Cassandra {
 impl Core {
     async fn uid_list(&self, folder: FolderKey) -> StoreResult<UidList> {
         let epoch = self.read_epoch(ConsistencyProfile::Heal).await?;
+        let replicas = &self.session.replicas;
+        let setbacks = replicas.setbacks();
         let head = self.read_final_head(LIST, folder).await?;
         let listed = self.list_all(LIST, folder).await?;
+        replicas.check_reads_since(LIST, setbacks).await?;
 
         // The next refresh would take the open claims over, and replace their UIDs.
         let base = head.base();
@@ -84,7 +87,7 @@ impl Core {
         });
 
         let uid_next = head.highest_next();
-        let losses = self.session.replicas.losses();
+        let losses = replicas.losses();
         let gap_in = |epoch| gap_for(losses.saturating_sub(head.covered_losses(epoch)));
         let gap = epoch.map_or(0, gap_in);
         let valid = |number| uid_of(number).ok_or_else(|| corrupt(LIST, "UIDNEXT is damaged"));
@@ -175,6 +178,7 @@ impl Core {
             lane: Lane::Final,
             settled_next: None,
             conflicts: 0,
+            setbacks: self.session.replicas.setbacks(),
         }
     }
 }

@@ -18,7 +18,7 @@ use super::record::ReplicaRecord;
 use super::view::{Completeness, Loss, ReplicaView};
 use crate::cluster::connection::Connection;
 use crate::cluster::profiles::ConsistencyProfile;
-use crate::error::{Verb, server_error};
+use crate::error::{Verb, server_error, unexpected_answer};
 use crate::schema::with_retries;
 use crate::{OpenError, Options};
 
@@ -61,8 +61,26 @@ struct GuardState {
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
+    setbacks: Setbacks,
     next_note_at: Moment,
     next_placement_at: Moment,
+}
+
+/// How often a new view has shown that reads on the previous one may have missed rows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Setbacks(u64);
+
+impl GuardState {
+    /// The level at which a read finds all rows, or why there is none.
+    fn safe_level(&self, wanted: ConsistencyProfile) -> Result<ConsistencyProfile, &'static str> {
+        match self.view.loss {
+            Loss::None if self.trusts_quorum => Ok(wanted),
+            Loss::None if self.view.has_data() => Ok(ConsistencyProfile::Proof),
+            Loss::None => Err(NO_DATA),
+            Loss::Possible => Err(UNCHECKED_NODES),
+            Loss::Certain => Err(LOST_RANGES),
+        }
+    }
 }
 
 impl ReplicaGuard {
@@ -104,13 +122,30 @@ impl ReplicaGuard {
         }
         self.refresh().await?;
 
-        let state = self.state.lock();
-        match state.view.loss {
-            Loss::None if state.trusts_quorum => Ok(wanted),
-            Loss::None if state.view.has_data() => Ok(ConsistencyProfile::Proof),
-            Loss::None => Err(server_error(NO_DATA)),
-            Loss::Possible => Err(server_error(UNCHECKED_NODES)),
-            Loss::Certain => Err(server_error(LOST_RANGES)),
+        self.state.lock().safe_level(wanted).map_err(server_error)
+    }
+
+    /// Call it before the reads that [`Self::check_reads_since`] is to cover.
+    pub(crate) fn setbacks(&self) -> Setbacks {
+        self.state.lock().setbacks
+    }
+
+    /// Reads the view anew, and fails if reads may have met empty replicas since `before`. It is
+    /// for results that cannot be taken back, for which even [`MAX_VIEW_AGE`] is too long.
+    pub(crate) async fn check_reads_since(&self, verb: Verb, before: Setbacks) -> StoreResult<()> {
+        let expiry = self.options.clock.now().after(MAX_VIEW_AGE);
+        let is_current = |state: &GuardState| state.expires_at >= expiry;
+
+        // The first call may only share a refresh that had begun before.
+        for _ in 0..2 {
+            let refreshed = self.refresh_unless(is_current).await;
+            refreshed.map_err(|error| unexpected_answer(verb, error))?;
+        }
+
+        if self.setbacks() == before {
+            Ok(())
+        } else {
+            Err(unexpected_answer(verb, "empty replicas have just joined"))
         }
     }
 
@@ -151,19 +186,6 @@ impl ReplicaGuard {
     pub(crate) fn adopt_losses(&self, losses: usize) {
         let view = &mut self.state.lock().view;
         view.record.losses += losses.saturating_sub(view.losses());
-    }
-
-    /// Returns [`Self::losses`] as of now. A write may just have succeeded only because the data
-    /// center that held it up was removed.
-    pub(crate) async fn current_losses(&self) -> Result<usize, ExecutionError> {
-        let expiry = self.options.clock.now().after(MAX_VIEW_AGE);
-        let is_current =
-            |state: &GuardState| state.view.actual.len() < 2 || state.expires_at >= expiry;
-
-        // The first call may only share a refresh that had begun before.
-        self.refresh_unless(is_current).await?;
-        self.refresh_unless(is_current).await?;
-        Ok(self.losses())
     }
 
     /// The data centers whose replicas may lack data, as of the last read.
@@ -288,6 +310,7 @@ impl ReplicaGuard {
 
     fn update(&self, view: ReplicaView, stored_record: &ReplicaRecord, asked_at: Moment) {
         let state = &mut *self.state.lock();
+        let previous_level = state.safe_level(ConsistencyProfile::Read);
         let previous = std::mem::replace(&mut state.view, view);
         state.expires_at = asked_at.after(MAX_VIEW_AGE);
 
@@ -295,6 +318,11 @@ impl ReplicaGuard {
         self.watch_outages(state, is_first_view);
         state.trusts_quorum = state.view.trusts_quorum(&self.options.data_center);
         log_change(&previous.incomplete(), &state.view.incomplete());
+
+        let level = state.safe_level(ConsistencyProfile::Read);
+        if level != previous_level && level != Ok(ConsistencyProfile::Read) {
+            state.setbacks.0 += 1;
+        }
 
         // Only now may the driver prefer the new replicas, which answer from their own data first.
         if !is_first_view && previous.actual != state.view.actual {

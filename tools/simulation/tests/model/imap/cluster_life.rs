@@ -148,6 +148,33 @@ async fn while_replicas_are_empty_a_view_is_whole_or_fails() {
     }
 }
 
+/// The server has just read the replication, so it still trusts a quorum of the new replicas.
+#[tokio::test]
+async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
+    for seed in 0..64 {
+        let cluster = TestCluster::new(seed, THREE_NODES);
+        cluster.model.set_replicas(0, 1);
+        assert!(cluster.model.complete_replicas());
+        let (writer, reader) = (cluster.server(0).await, cluster.server(0).await);
+        let bob = writer.account("bob").await;
+        writer.deliver(&[bob], 100).await;
+        let cached = reader.open(bob).await;
+        writer.deliver(&[bob], 100).await;
+        let ids = writer.open(bob).await.ids().await;
+        let uncached = cluster.server(0).await;
+
+        cluster.model.set_replicas(0, 3);
+        let opened = uncached.try_open(bob).await.map(|inbox| inbox.0.latest());
+        for view in [opened, cached.0.refresh().await].into_iter().flatten() {
+            let listed = view.messages().iter().map(|message| message.entry.id);
+            assert_eq!(Vec::from_iter(listed), ids, "seed {seed}");
+        }
+
+        cluster.pass(SETTLING_TIME).await;
+        assert_eq!(cached.ids().await, ids, "seed {seed}");
+    }
+}
+
 #[tokio::test]
 async fn after_a_restore_a_reset_gives_a_new_uidvalidity() {
     let cluster = TestCluster::new(1, THREE_NODES);
