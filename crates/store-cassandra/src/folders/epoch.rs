@@ -46,6 +46,8 @@ const UNFINISHED_UPGRADE: &str = "IMAP waits until all nodes run this version; t
 pub(super) struct Epochs {
     /// The epoch, and when its read began.
     known: Mutex<Option<(UidEpoch, Moment)>>,
+    /// The epoch as it was last read from all data centers.
+    of_all_centers: Mutex<Option<UidEpoch>>,
     /// Locked while this process prepares itself for IMAP; true when it has.
     is_prepared: tokio::sync::Mutex<bool>,
     /// The data centers as they were when none of them lacked a number.
@@ -146,6 +148,11 @@ impl Core {
         self.folders.epochs.known.lock().map(|(epoch, _)| epoch)
     }
 
+    /// Whether all data centers have shown this epoch since the start of the process.
+    pub(super) fn was_read_from_all_centers(&self, epoch: UidEpoch) -> bool {
+        *self.folders.epochs.of_all_centers.lock() == Some(epoch)
+    }
+
     /// The epoch as it was a few seconds ago at most.
     pub(super) async fn current_epoch(&self) -> StoreResult<UidEpoch> {
         let known = *self.folders.epochs.known.lock();
@@ -168,6 +175,9 @@ impl Core {
         };
         let epoch = UidEpoch(text.parse().map_err(|error| corrupt(READ_EPOCH, error))?);
 
+        if level == ConsistencyProfile::Heal {
+            *self.folders.epochs.of_all_centers.lock() = Some(epoch);
+        }
         let known = &mut *self.folders.epochs.known.lock();
         if known.is_none_or(|(_, known_at)| known_at <= read_at) {
             *known = Some((epoch, read_at));
@@ -179,8 +189,11 @@ impl Core {
     fn watch_numbering(self: &Arc<Self>) {
         self.repeat(|core| async move {
             core.expire_views_after_healing().await?;
-            core.ensure_epoch(core.clock().wall()).await?;
+            let epoch = core.ensure_epoch(core.clock().wall()).await?;
             core.number_centers().await?;
+            if core.session.has_other_centers() && !core.was_read_from_all_centers(epoch) {
+                core.read_epoch(ConsistencyProfile::Heal).await?;
+            }
             Ok(BEAT_INTERVAL)
         });
     }

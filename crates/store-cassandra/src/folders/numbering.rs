@@ -46,8 +46,12 @@ pub(super) const NUMBER: Verb = "give UIDs";
 pub(super) const MAX_UID_NEXT: i64 = i32::MAX as i64;
 
 /// The UIDs that a folder skips for each lost data center. That one may have given provisional UIDs
-/// of which no other knows; the gap has room for those of half a million messages.
+/// of which no other knows; the gap has room for [`RESTORE_GAP`] and 390,000 messages.
 const GAP: i64 = 1 << 22;
+
+/// The UIDs that a node skips if it has started in a cut. Its data center may have been restored,
+/// and have missed the new epoch: then clients know UIDs above the stored UIDNEXT.
+const RESTORE_GAP: i64 = GAP / 4;
 
 /// Maximum number of new messages in a claim, so that it ends before others take it for stalled.
 const MAX_CLAIM_SIZE: usize = 10_000;
@@ -265,7 +269,8 @@ impl Numbering<'_> {
         replicas.adopt_losses(covered_losses);
         let losses = replicas.losses();
         let gap = gap_for(losses.saturating_sub(covered_losses));
-        let (claim, uids) = self.choose_uids(start, head.final_next() + gap, messages)?;
+        let gap_end = head.final_next() + gap + self.restore_gap();
+        let (claim, uids) = self.choose_uids(start, gap_end, messages)?;
 
         self.write_claim(claim, candidates).await?;
 
@@ -283,6 +288,14 @@ impl Numbering<'_> {
         let skipped_for = (gap > 0 && self.lane == Lane::Final).then_some(losses);
         self.publish(claim, messages, uids, skipped_for).await?;
         Ok(ClaimOutcome::Published)
+    }
+
+    fn restore_gap(&self) -> i64 {
+        if self.lane == Lane::Final || self.core.was_read_from_all_centers(self.epoch) {
+            0
+        } else {
+            RESTORE_GAP
+        }
     }
 
     pub(super) async fn write_claim(
@@ -475,7 +488,7 @@ fn fence_delay(head: &Head) -> Duration {
         .open_claims
         .iter()
         .filter(|claim| !head.is_published(claim));
-    let sizes = unfinished.map(|claim| (claim.end - claim.first) % GAP);
+    let sizes = unfinished.map(|claim| (claim.end - claim.first) % RESTORE_GAP);
     let size = usize::try_from(sizes.max().unwrap_or(0)).unwrap_or(0);
     FENCE_DELAY + FENCE_DELAY_PER_UID * u32::try_from(size.min(MAX_CLAIM_SIZE)).unwrap_or(0)
 }

@@ -14,6 +14,11 @@ const THREE_NODES: Layout = Layout {
     replicas: 3,
 };
 
+const TWO_BY_THREE: Layout = Layout {
+    data_centers: 2,
+    ..THREE_NODES
+};
+
 #[tokio::test]
 async fn imap_is_refused_until_the_upgrade_is_finished() {
     let cluster = TestCluster::upgrading(1, TWO_BY_FOUR);
@@ -96,6 +101,46 @@ async fn a_data_center_that_is_rebuilt_twice_repeats_none_of_its_provisional_uid
         uids.is_sorted_by(|earlier, later| earlier < later),
         "{uids:?}"
     );
+}
+
+#[tokio::test]
+async fn a_data_center_that_is_restored_in_a_cut_repeats_no_uid() {
+    let mut sides = Sides::new(1, TWO_BY_THREE).await;
+
+    // The last node is the snapshot: it misses some mail, and then only its data are left.
+    sides.cluster.model.repair();
+    sides.cluster.model.set_node(5, NodeState::Down);
+    sides.cluster.model.finish_gossip();
+    let mut highest_given = 0;
+    for _ in 0..20 {
+        (highest_given, _) = sides.number_new_mail(0).await;
+    }
+
+    sides.inboxes.truncate(1);
+    let stopped = sides.servers.pop().expect("two servers");
+    stopped.store.close().await.unwrap();
+    sides.cut(1).await;
+    let model = &sides.cluster.model;
+    (3..5).for_each(|node| model.wipe_node(node));
+    model.set_node(5, NodeState::Up);
+    model.finish_gossip();
+    model.repair();
+
+    let restored = sides.cluster.server(1).await;
+    sides.inboxes.push(restored.open(sides.account).await);
+    sides.servers.push(restored);
+    assert_eq!(sides.inboxes[1].numbers().await, sides.old);
+    let (new, _) = sides.number_new_mail(1).await;
+    assert!(new > highest_given, "{new} after {highest_given}");
+}
+
+#[tokio::test]
+async fn a_node_that_has_run_before_a_cut_skips_no_uids_in_it() {
+    let sides = Sides::new(1, TWO_BY_THREE).await;
+    sides.cut(1).await;
+
+    let (new, _) = sides.number_new_mail(1).await;
+    assert!(new < 100, "{new}");
 }
 
 #[tokio::test]
