@@ -187,6 +187,14 @@ impl Cluster {
         self.state().alter_keyspace(data_center, replicas);
     }
 
+    /// As [`Self::set_replicas`], but coordinators follow before any client has noticed.
+    pub fn set_replicas_at_once(&self, data_center: usize, replicas: usize) {
+        let mut state = self.state();
+        state.alter_keyspace(data_center, replicas);
+        let factors = state.factors.clone();
+        state.place_replicas(&factors);
+    }
+
     /// Does what the manual asks for after [`Self::set_replicas`]. Returns false if the repair
     /// fails, since some nodes do not reach each other.
     pub fn complete_replicas(&self) -> bool {
@@ -267,6 +275,14 @@ impl Cluster {
     /// Repairs all ranges whose replicas reach each other. That also happens once a week.
     pub fn repair(&self) {
         self.state().repair();
+    }
+
+    /// Makes the replicas of one data center equal, as `nodetool repair -local` does.
+    pub fn repair_within(&self, data_center: usize) {
+        let state = &mut *self.state();
+        let local = state.layout.nodes_of(data_center);
+        let choose = |replicas| Some(replicas & local);
+        state.storage.repair(state.now.seconds(), choose);
     }
 
     /// Drops old tombstones on all nodes. That also happens at random, node by node.

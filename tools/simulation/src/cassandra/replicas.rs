@@ -53,7 +53,7 @@ impl Cluster {
     pub fn destroy(&self, data_center: usize) {
         {
             let state = &mut *self.state();
-            state.storage.repair(state.now.seconds(), |_| true);
+            state.storage.repair(state.now.seconds(), Some);
         }
         self.start_empty(self.layout().nodes_of(data_center));
     }

@@ -43,7 +43,7 @@ const COMPACTION_INTERVAL: Range<Duration> = Duration::from_mins(1)..Duration::f
 const REPAIR_INTERVAL: Duration = Duration::from_hours(7 * 24);
 
 /// Coordinators follow a new replication this long after clients can read it. Real ones follow at
-/// once, so in these seconds no client can protect an operator who adds two replicas together.
+/// once, so in these seconds only IMAP protects an operator who adds two replicas together.
 const REPLICATION_DELAY: Duration = Duration::from_secs(3);
 
 /// How often things have happened, most of them rare.
@@ -237,8 +237,8 @@ impl State {
 
     /// Repairs the ranges whose replicas all reach each other.
     pub(super) fn repair(&mut self) {
-        let can_repair = |replicas| self.network.are_connected(replicas);
-        self.storage.repair(self.now.seconds(), can_repair);
+        let if_connected = |replicas| self.network.are_connected(replicas).then_some(replicas);
+        self.storage.repair(self.now.seconds(), if_connected);
     }
 
     pub(super) fn alter_keyspace(&mut self, data_center: usize, replicas: usize) {

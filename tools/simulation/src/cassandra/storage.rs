@@ -237,12 +237,11 @@ impl Storage {
         purged
     }
 
-    /// Makes the replicas of each partition equal, if `can_repair` them.
-    pub(super) fn repair(&mut self, now: u64, can_repair: impl Fn(NodeSet) -> bool) {
+    /// Makes those replicas of each partition equal that `choose` returns.
+    pub(super) fn repair(&mut self, now: u64, choose: impl Fn(NodeSet) -> Option<NodeSet>) {
         for (table, partitions) in TABLES.iter().zip(&mut self.0) {
             for partition in partitions.values_mut() {
-                let nodes = partition.head.replicas;
-                if can_repair(nodes) {
+                if let Some(nodes) = choose(partition.head.replicas) {
                     partition.repair(View { table, nodes, now });
                 }
             }

@@ -124,7 +124,7 @@ async fn a_data_center_that_is_restored_in_a_cut_repeats_no_uid() {
     (3..5).for_each(|node| model.wipe_node(node));
     model.set_node(5, NodeState::Up);
     model.finish_gossip();
-    model.repair();
+    model.repair_within(1);
 
     let restored = sides.cluster.server(1).await;
     sides.inboxes.push(restored.open(sides.account).await);
@@ -200,6 +200,7 @@ async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
         let cluster = TestCluster::new(seed, THREE_NODES);
         cluster.model.set_replicas(0, 1);
         assert!(cluster.model.complete_replicas());
+        cluster.pass(SETTLING_TIME).await;
         let (writer, reader) = (cluster.server(0).await, cluster.server(0).await);
         let bob = writer.account("bob").await;
         writer.deliver(&[bob], 100).await;
@@ -208,7 +209,7 @@ async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
         let ids = writer.open(bob).await.ids().await;
         let uncached = cluster.server(0).await;
 
-        cluster.model.set_replicas(0, 3);
+        cluster.model.set_replicas_at_once(0, 3);
         let opened = uncached.try_open(bob).await.map(|inbox| inbox.0.latest());
         for view in [opened, cached.0.refresh().await].into_iter().flatten() {
             let listed = view.messages().iter().map(|message| message.entry.id);
