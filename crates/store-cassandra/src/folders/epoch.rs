@@ -114,6 +114,8 @@ impl Core {
 
     /// Reads the epoch, and begins the first one if there is none.
     async fn ensure_epoch(&self, now: UnixTime) -> StoreResult<UidEpoch> {
+        let replicas = &self.session.replicas;
+        let setbacks = replicas.setbacks();
         if let Some(epoch) = self.read_epoch(ConsistencyProfile::Read).await? {
             return Ok(epoch);
         }
@@ -121,6 +123,7 @@ impl Core {
         // A side of a cut that has the epoch needs the numbers, too.
         self.number_centers().await?;
         if self.read_epoch(ConsistencyProfile::Heal).await?.is_none() {
+            replicas.check_reads_since(BEGIN, setbacks).await?;
             let epoch = UidEpoch::beginning(now, None);
             let at = Micros(FIRST_RESET_TIME - 1 - i64::from(epoch.0));
             self.put_fact(BEGIN, EPOCH_KEY, epoch.0.to_string(), at)

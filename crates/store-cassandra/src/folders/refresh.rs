@@ -134,9 +134,17 @@ impl Core {
         verb: Verb,
         folder: FolderKey,
     ) -> StoreResult<BucketDirectory> {
-        let level = self.session.replicas.strict_level(ConsistencyProfile::Read);
+        let replicas = &self.session.replicas;
+        let setbacks = replicas.setbacks();
+        let level = replicas.strict_level(ConsistencyProfile::Read);
         let directory = self.directory_at(level, verb, folder).await?;
-        self.if_folder_exists(verb, folder, directory).await
+
+        let exists = self.exists(verb, folder.account_of_inbox(), directory.lifecycle);
+        if exists.await? {
+            return Ok(directory);
+        }
+        replicas.check_reads_since(verb, setbacks).await?;
+        Err(StoreError::new(ErrorKind::Missing, verb))
     }
 
     /// Tells removals that the folder has a head, unless its directory says so.
@@ -153,20 +161,6 @@ impl Core {
         let deadline = self.session.deadline(CHANGE_TIMEOUT);
         let change = vec![(Cql::PutImapSince, mark)];
         self.session.change(verb, deadline, change).await
-    }
-
-    async fn if_folder_exists(
-        &self,
-        verb: Verb,
-        folder: FolderKey,
-        directory: BucketDirectory,
-    ) -> StoreResult<BucketDirectory> {
-        let exists = self.exists(verb, folder.account_of_inbox(), directory.lifecycle);
-        if exists.await? {
-            Ok(directory)
-        } else {
-            Err(StoreError::new(ErrorKind::Missing, verb))
-        }
     }
 }
 
@@ -385,8 +379,9 @@ impl<'a> Refresh<'a> {
         let key = self.folder.key;
         if let Some(first) = start {
             let end = core.directory_from(REFRESH, key, first).await?;
-            if !end.buckets.is_empty() {
-                return Ok((start, core.if_folder_exists(REFRESH, key, end).await?));
+            let exists = core.exists(REFRESH, key.account_of_inbox(), end.lifecycle);
+            if !end.buckets.is_empty() && exists.await? {
+                return Ok((start, end));
             }
         }
         Ok((None, core.existing_directory(REFRESH, key).await?))

@@ -25,6 +25,9 @@ use crate::{OpenError, Options};
 /// How long a view is used. For this time, reads can be wrong after empty replicas were added.
 const MAX_VIEW_AGE: Duration = Duration::from_secs(2);
 
+/// The pauses between the attempts to read a new view: nodes come and go.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(250)];
+
 /// Time between two attempts to add a change of the replicas to the stored record.
 const NOTE_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -136,10 +139,15 @@ impl ReplicaGuard {
         let expiry = self.options.clock.now().after(MAX_VIEW_AGE);
         let is_current = |state: &GuardState| state.expires_at >= expiry;
 
-        // The first call may only share a refresh that had begun before.
-        for _ in 0..2 {
-            let refreshed = self.refresh_unless(is_current).await;
-            refreshed.map_err(|error| unexpected_answer(verb, error))?;
+        // This may only share a refresh that had begun before, so its result does not count.
+        let _ = self.refresh_unless(is_current).await;
+
+        let mut delays = RETRY_DELAYS.into_iter();
+        while let Err(error) = self.refresh_unless(is_current).await {
+            let delay = delays
+                .next()
+                .ok_or_else(|| unexpected_answer(verb, error))?;
+            self.options.clock.sleep(delay).await;
         }
 
         if self.setbacks() == before {
@@ -320,7 +328,10 @@ impl ReplicaGuard {
         log_change(&previous.incomplete(), &state.view.incomplete());
 
         let level = state.safe_level(ConsistencyProfile::Read);
-        if level != previous_level && level != Ok(ConsistencyProfile::Read) {
+        if previous_level.is_ok()
+            && level != previous_level
+            && level != Ok(ConsistencyProfile::Read)
+        {
             state.setbacks.0 += 1;
         }
 

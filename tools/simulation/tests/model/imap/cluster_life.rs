@@ -207,13 +207,20 @@ async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
         let cached = reader.open(bob).await;
         writer.deliver(&[bob], 100).await;
         let ids = writer.open(bob).await.ids().await;
+        let validity = cached.0.latest().validity();
         let uncached = cluster.server(0).await;
 
         cluster.model.set_replicas_at_once(0, 3);
         let opened = uncached.try_open(bob).await.map(|inbox| inbox.0.latest());
-        for view in [opened, cached.0.refresh().await].into_iter().flatten() {
-            let listed = view.messages().iter().map(|message| message.entry.id);
-            assert_eq!(Vec::from_iter(listed), ids, "seed {seed}");
+        for result in [opened, cached.0.refresh().await] {
+            match result {
+                Ok(view) => {
+                    let listed = view.messages().iter().map(|message| message.entry.id);
+                    assert_eq!(Vec::from_iter(listed), ids, "seed {seed}");
+                    assert_eq!(view.validity(), validity, "seed {seed}");
+                }
+                Err(error) => assert_ne!(error.kind(), ErrorKind::Missing, "seed {seed}"),
+            }
         }
 
         cluster.pass(SETTLING_TIME).await;
