@@ -4,6 +4,7 @@
 //! |---|---|
 //! | why does a UID never name two messages? | `numbering.rs`; read it first |
 //! | what does a node do when a data center is away? | `lane.rs` |
+//! | why are UIDs skipped after a loss or a restore? | `gap.rs` |
 //! | what is stored for a folder, and for a message? | `head.rs`, `message.rs`, `flag_cells.rs` |
 //! | when does UIDVALIDITY change? | `epoch.rs` |
 //! | what does a refresh do? | `refresh.rs`, `folder_rows.rs` |
@@ -18,6 +19,7 @@ pub(crate) mod epoch;
 mod flag_cells;
 mod folder_rows;
 mod freshness;
+mod gap;
 mod head;
 mod hints;
 mod lane;

@@ -26,6 +26,7 @@ use cassmail_store::{StoreError, StoreResult, Timeout};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use xxhash_rust::xxh3::Xxh3;
 
+use super::gap::Gap;
 use super::head::{Claim, Head, slot_of};
 use super::lane::Lane;
 use super::message::{Message, Mutations};
@@ -37,21 +38,13 @@ use crate::error::{Verb, Verdict, unexpected_answer, verdict_of};
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
 use crate::replicas::guard::Setbacks;
-use crate::rows::{Micros, bigint, octets, row};
+use crate::rows::{Micros, row};
 use crate::statements::Cql;
 
 pub(super) const NUMBER: Verb = "give UIDs";
 
 /// The highest UIDNEXT. Thunderbird would never notice the removal of a message above it.
 pub(super) const MAX_UID_NEXT: i64 = i32::MAX as i64;
-
-/// The UIDs that a folder skips for each lost data center. That one may have given provisional UIDs
-/// of which no other knows; the gap has room for [`RESTORE_GAP`] and 390,000 messages.
-const GAP: i64 = 1 << 22;
-
-/// The UIDs that a node skips if it has started in a cut. Its data center may have been restored,
-/// and have missed the new epoch: then clients know UIDs above the stored UIDNEXT.
-const RESTORE_GAP: i64 = GAP / 4;
 
 /// Maximum number of new messages in a claim, so that it ends before others take it for stalled.
 const MAX_CLAIM_SIZE: usize = 10_000;
@@ -267,9 +260,12 @@ impl Numbering<'_> {
         let replicas = &self.core.session.replicas;
         let covered_losses = head.covered_losses(self.epoch);
         replicas.adopt_losses(covered_losses);
-        let losses = replicas.losses();
-        let gap = gap_for(losses.saturating_sub(covered_losses));
-        let gap_end = head.final_next() + gap + self.restore_gap();
+        let gap = Gap {
+            losses: replicas.losses(),
+            covered_losses,
+            may_be_restored: self.may_be_restored(),
+        };
+        let gap_end = gap.end(head.final_next(), self.core.clock().wall());
         let (claim, uids) = self.choose_uids(start, gap_end, messages)?;
 
         self.write_claim(claim, candidates).await?;
@@ -279,23 +275,22 @@ impl Numbering<'_> {
             return Ok(ClaimOutcome::Lost);
         }
 
-        // The claim may have succeeded only because the data center that held it up was removed.
+        // Empty replicas may have hidden a rival.
         replicas.check_reads_since(NUMBER, self.setbacks).await?;
-        if self.lane == Lane::Final && replicas.losses() != losses {
+        // The claim may have succeeded only because the data center that held it up was removed.
+        if self.lane == Lane::Final && replicas.losses() != gap.losses {
             return Ok(ClaimOutcome::Lost);
         }
 
-        let skipped_for = (gap > 0 && self.lane == Lane::Final).then_some(losses);
+        let skipped_for = (gap.has_new_losses() && self.lane == Lane::Final).then_some(gap.losses);
         self.publish(claim, messages, uids, skipped_for).await?;
         Ok(ClaimOutcome::Published)
     }
 
-    fn restore_gap(&self) -> i64 {
-        if self.lane == Lane::Final || self.core.was_read_from_all_centers(self.epoch) {
-            0
-        } else {
-            RESTORE_GAP
-        }
+    /// A restored data center misses the new epoch if it is cut off. Its nodes cannot tell that
+    /// from a start in an ordinary cut.
+    fn may_be_restored(&self) -> bool {
+        self.lane != Lane::Final && !self.core.was_read_from_all_centers(self.epoch)
     }
 
     pub(super) async fn write_claim(
@@ -476,19 +471,13 @@ fn has_won(claim: Claim, head: &Head) -> bool {
     is_open && !head.open_claims.iter().any(is_rival)
 }
 
-/// How far above the final UIDNEXT new UIDs have to be after this many more losses. Each lost data
-/// center has kept that distance for the losses before its own, and may have given UIDs above it.
-pub(super) fn gap_for(losses: usize) -> i64 {
-    bigint(octets(losses)).saturating_mul(GAP).min(MAX_UID_NEXT)
-}
-
 /// How long the writers of the open claims may need.
 fn fence_delay(head: &Head) -> Duration {
     let unfinished = head
         .open_claims
         .iter()
         .filter(|claim| !head.is_published(claim));
-    let sizes = unfinished.map(|claim| (claim.end - claim.first) % RESTORE_GAP);
+    let sizes = unfinished.map(|claim| claim.end - claim.first);
     let size = usize::try_from(sizes.max().unwrap_or(0)).unwrap_or(0);
     FENCE_DELAY + FENCE_DELAY_PER_UID * u32::try_from(size.min(MAX_CLAIM_SIZE)).unwrap_or(0)
 }

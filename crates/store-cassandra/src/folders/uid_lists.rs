@@ -12,10 +12,11 @@ use cassmail_store::folders::{
 };
 use cassmail_store::{ErrorKind, StoreError, StoreFuture, StoreResult};
 
+use super::gap::Gap;
 use super::head::{Claim, Head, STATE_ROW};
 use super::lane::Lane;
 use super::message::Message;
-use super::numbering::{MAX_UID_NEXT, Numbering, gap_for};
+use super::numbering::Numbering;
 use crate::Cassandra;
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
@@ -87,15 +88,18 @@ impl Core {
         });
 
         let uid_next = head.highest_next();
-        let losses = replicas.losses();
-        let gap_in = |epoch| gap_for(losses.saturating_sub(head.covered_losses(epoch)));
-        let gap = epoch.map_or(0, gap_in);
+        let gap = epoch.map(|epoch| Gap {
+            losses: replicas.losses(),
+            covered_losses: head.covered_losses(epoch),
+            may_be_restored: false,
+        });
+        let lowest_new_uid = gap.map_or(uid_next, |gap| gap.end(uid_next, self.clock().wall()));
         let valid = |number| uid_of(number).ok_or_else(|| corrupt(LIST, "UIDNEXT is damaged"));
         Ok(UidList {
             validity: epoch.map(|epoch| epoch.validity_of(folder, head.chosen_validity)),
             has_epoch_ended: false,
             uid_next: valid(uid_next)?,
-            lowest_new_uid: valid(uid_next.saturating_add(gap).min(MAX_UID_NEXT))?,
+            lowest_new_uid: valid(lowest_new_uid)?,
             messages: messages.collect(),
         })
     }
@@ -134,6 +138,11 @@ impl Core {
         if !head.open_claims.iter().any(|open| open.is_same_as(&claim)) || has_rival(&head) {
             return Err(StoreError::new(ErrorKind::Conflict, ADOPT));
         }
+
+        let replicas = &self.session.replicas;
+        replicas
+            .check_reads_since(ADOPT, numbering.setbacks)
+            .await?;
 
         let uids = candidates.messages.iter().filter_map(new_uid).collect();
         numbering
