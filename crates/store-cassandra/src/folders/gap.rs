@@ -1,6 +1,6 @@
 //! Skips the UIDs that a lost or a restored data center may have given, and that no head knows.
 //!
-//! A gap ends no lower than the seconds since 2026. Few folders get a message each second, so that
+//! A gap ends no lower than the seconds since 2026. Few folders use up a UID each second, so that
 //! is above what a snapshot has forgotten, however often it is restored. It also does not add up:
 //! a node may leave this gap before each message without using up the UIDs of the folder.
 

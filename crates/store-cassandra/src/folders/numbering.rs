@@ -28,7 +28,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::gap::Gap;
 use super::head::{Claim, Head, slot_of};
-use super::lane::Lane;
+use super::lane::{Lane, MAX_DATA_CENTERS};
 use super::message::{Message, Mutations};
 use crate::cassandra::Core;
 use crate::cluster::backoff::Backoff;
@@ -477,7 +477,10 @@ fn fence_delay(head: &Head) -> Duration {
         .open_claims
         .iter()
         .filter(|claim| !head.is_published(claim));
-    let sizes = unfinished.map(|claim| claim.end - claim.first);
-    let size = usize::try_from(sizes.max().unwrap_or(0)).unwrap_or(0);
+    let spans = unfinished.filter_map(|claim| usize::try_from(claim.end - claim.first).ok());
+
+    // A wider claim has a gap, and hardly ever many messages.
+    let max_span = MAX_CLAIM_SIZE * (usize::from(MAX_DATA_CENTERS) + 1);
+    let size = spans.filter(|&span| span <= max_span).max().unwrap_or(0);
     FENCE_DELAY + FENCE_DELAY_PER_UID * u32::try_from(size.min(MAX_CLAIM_SIZE)).unwrap_or(0)
 }
