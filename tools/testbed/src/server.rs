@@ -124,6 +124,10 @@ impl Server {
     ) -> Self {
         let mut setup = Setup::new(settings::binary(), None);
         let store = prepare(setup.folder.path());
+        if store.is_none() {
+            // The data in the folder count, whichever store is under test.
+            setup.arguments = ["--store", "embedded"].map(str::to_owned).into();
+        }
 
         // The embedded store recognizes the data of an earlier version by itself.
         let needs_migration = store.is_some();
