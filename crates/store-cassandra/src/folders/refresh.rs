@@ -102,14 +102,25 @@ impl Core {
         }
 
         let number = folder.refreshes.fetch_add(1, Ordering::SeqCst) + 1;
-        let refresh = Refresh {
-            core: self,
-            folder,
-            baseline: &mut progress.baseline,
-            deadline,
-            awaited: None,
-        };
-        refresh.run().await?;
+        let replicas = &self.session.replicas;
+        for is_last in [false, true] {
+            let setbacks = replicas.setbacks();
+            let refresh = Refresh {
+                core: self,
+                folder,
+                baseline: &mut progress.baseline,
+                deadline,
+                awaited: None,
+            };
+            let Err(error) = refresh.run().await else {
+                break;
+            };
+
+            // If it has just found empty replicas, another attempt reads all replicas.
+            if is_last || replicas.setbacks() == setbacks {
+                return Err(error);
+            }
+        }
         progress.last_success = number;
         Ok(())
     }
