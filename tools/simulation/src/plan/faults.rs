@@ -142,6 +142,7 @@ pub(crate) enum RequestScope {
     Writes,
     Table(&'static str),
     WritesTo(&'static str),
+    Statement(Cql),
     /// The partitions of one mailbox, as when two nodes of a large ring are down.
     Mailbox(usize),
 }

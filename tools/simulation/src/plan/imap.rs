@@ -22,6 +22,9 @@ const CRITICAL_WRITES: &[Cql] = &[
 /// The times after which another node may begin to take a stalled claim over.
 const FENCE_DELAYS: Range<Duration> = Duration::from_millis(300)..Duration::from_millis(1200);
 
+/// Delays that outlast those of a fence, but not the time limit of a request.
+const TAKEOVER_DELAYS: Range<Duration> = Duration::from_secs(1)..Duration::from_secs(3);
+
 /// How IMAP is used in a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ImapSettings {
@@ -69,6 +72,9 @@ impl Plan {
         }
         if random.percent(60) {
             self.add_old_buckets(random);
+        }
+        if random.percent(30) {
+            self.add_slow_takeovers(random);
         }
     }
 
@@ -127,6 +133,31 @@ impl Plan {
         if let Some(kind) = fault {
             let after = Trigger::Write(random.pick(CRITICAL_WRITES));
             self.add_fault(start, Some(after), kind, random);
+        }
+    }
+
+    /// Publications are so late that others take their claims over, and listings so slow that a
+    /// publication arrives in the middle of a takeover.
+    fn add_slow_takeovers(&mut self, random: &mut Random) {
+        let lasting = random.near(&[10, 20]);
+        let start = random.up_to(self.duration);
+        self.add_mail_and_sessions(start, lasting, random.between(4, 8), random);
+
+        for machine in 0..self.machines.len() {
+            for statement in [Cql::PutNext, Cql::ListMessages] {
+                let kind = FaultKind::Requests {
+                    scope: RequestScope::Statement(statement),
+                    failure: Failure::Late(random.duration(TAKEOVER_DELAYS)),
+                    percent: random.pick(&[50, 100]),
+                    lasting,
+                };
+                self.faults.push(PlannedFault {
+                    at: start,
+                    after: None,
+                    machine,
+                    kind,
+                });
+            }
         }
     }
 

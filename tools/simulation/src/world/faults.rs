@@ -223,6 +223,7 @@ impl World {
             RequestScope::Writes => fault.writes(),
             RequestScope::Table(table) => fault.table(table),
             RequestScope::WritesTo(table) => fault.writes().table(table),
+            RequestScope::Statement(statement) => fault.statement(statement),
             RequestScope::Mailbox(mailbox) => fault.partition(self.accounts[mailbox].to_key()),
         }
     }
