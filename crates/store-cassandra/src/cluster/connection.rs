@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cassmail_mail::Moment;
 use futures_util::future::BoxFuture;
 use scylla::deserialize::FrameSlice;
 use scylla::deserialize::row::{ColumnIterator, DeserializeRow};
@@ -20,6 +21,7 @@ use scylla::response::query_result::QueryResult;
 use crate::cluster::node_query::QueryError;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::topology::DataCenter;
+use crate::replicas::record::ReplicaCounts;
 use crate::replicas::view::ReplicaView;
 use crate::rows::BoundRow;
 use crate::statements::Cql;
@@ -45,6 +47,13 @@ pub trait Connection: Send + Sync {
 
     /// Asks a node for the replication, the nodes of the ring, and the record of complete replicas.
     fn replicas(&self) -> BoxFuture<'_, Result<ReplicaView, ExecutionError>>;
+
+    /// Whether each node that has coordinated a read since this time confirms the replication.
+    fn coordinators_confirm<'a>(
+        &'a self,
+        replication: &'a ReplicaCounts,
+        since: Moment,
+    ) -> BoxFuture<'a, bool>;
 
     /// Stores the record of `seen`, unless the stored one is newer.
     fn note_replica_changes(&self, seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>>;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use cassmail_mail::Moment;
 use futures_util::future::{BoxFuture, join_all, try_join_all};
 use scylla::client::session::Session;
 use scylla::cluster::metadata::Strategy;
@@ -24,6 +25,8 @@ use crate::cluster::profiles::{ConsistencyProfile, Profiles};
 use crate::cluster::speculation::Speculation;
 use crate::cluster::topology::DataCenter;
 use crate::error::{OpenError, is_invalid};
+use crate::replicas::coordinators::LastReads;
+use crate::replicas::record::ReplicaCounts;
 use crate::replicas::view::ReplicaView;
 use crate::replicas::{canaries, stored};
 use crate::rows::BoundRow;
@@ -41,6 +44,7 @@ pub struct Driver {
     profiles: Profiles,
     speculation: Arc<Speculation>,
     disks: DiskWatch,
+    last_reads: LastReads,
 }
 
 impl Driver {
@@ -60,6 +64,7 @@ impl Driver {
             profiles: Profiles::new(options, Arc::clone(&speculation)),
             speculation,
             disks: DiskWatch::default(),
+            last_reads: LastReads::default(),
         }))
     }
 
@@ -153,10 +158,14 @@ impl Connection for Driver {
                     (result, rest.into_paging_control_flow().continue_value())
                 }
             };
+
+            let now = self.options.clock.now();
             if profile.is_speculative() {
-                self.speculation
-                    .record(self.options.clock.now().since(sent_at));
+                self.speculation.record(now.since(sent_at));
             }
+            let coordinator = result.request_coordinator().node();
+            self.last_reads.note(coordinator.host_id, now);
+
             let rows = Rows::Received(Box::new(result));
             Ok(Page { rows, next })
         })
@@ -167,6 +176,18 @@ impl Connection for Driver {
             let profile = self.profiles.handle(ConsistencyProfile::Nearest);
             stored::read_once(&self.session, &self.options.keyspace, Some(&profile)).await
         })
+    }
+
+    fn coordinators_confirm<'a>(
+        &'a self,
+        replication: &'a ReplicaCounts,
+        since: Moment,
+    ) -> BoxFuture<'a, bool> {
+        let keyspace = &self.options.keyspace;
+        Box::pin(
+            self.last_reads
+                .confirm(&self.session, keyspace, replication, since),
+        )
     }
 
     fn note_replica_changes(&self, seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>> {

@@ -70,12 +70,17 @@ impl FolderRows {
             .filter_map(|id| self.messages.get(id))
     }
 
-    /// Whether a cached message is missing in the buckets that were read.
+    /// Whether a cached message, or the UID that it is shown with, is missing in the buckets that
+    /// were read.
     pub(super) fn loses_messages_by(&self, read: &BucketRows) -> bool {
+        let lacks_uid = |row: &MessageRow| {
+            let shown = self.shown.get(&row.location().id);
+            shown.is_some_and(|&uid| !row.has_uid(uid))
+        };
         read.iter().any(|(bucket, rows)| {
             let found: BTreeSet<_> = rows.iter().map(|row| row.location().id).collect();
             let mut cached = self.buckets.get(bucket).into_iter().flatten();
-            cached.any(|id| !found.contains(id))
+            cached.any(|id| !found.contains(id)) || rows.iter().any(lacks_uid)
         })
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{Attributes, FolderKey, InternalDate, MessageId};
+use cassmail_mail::{Attributes, FolderKey, InternalDate, MessageId, Uid};
 use cassmail_store::StoreResult;
 use scylla::value::CqlTimeuuid;
 
@@ -68,6 +68,12 @@ pub(super) struct Message {
 }
 
 impl MessageRow {
+    /// Whether the row has this UID in any lane.
+    pub(super) fn has_uid(&self, uid: Uid) -> bool {
+        let number = i64::from(uid.get());
+        self.uids.iter().any(|&(_, stored)| stored == number)
+    }
+
     fn decode(bucket: MessageId, cells: MessageCells) -> Option<Self> {
         let (id, size, count, codec, blob, shared, recipient, uidl, surrogate, ..) = cells;
         let (.., written_at, uids, flags, date) = cells;

@@ -232,6 +232,11 @@ impl Numbering<'_> {
             return Ok(ClaimOutcome::Lost);
         }
 
+        // Empty replicas hide UIDNEXT. A claim on that head would replace all UIDs, also if it is
+        // only taken over later.
+        let replicas = &self.core.session.replicas;
+        replicas.check_reads_since(NUMBER, self.setbacks).await?;
+
         // Late writes in a provisional lane do not concern the final one.
         let claims = head.open_claims.iter();
         let in_use = claims.filter(|claim| self.lane.uses(claim.lane));

@@ -25,7 +25,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, Deadline};
 use crate::error::{Verb, closing, corrupt, unexpected_answer};
 use crate::mail::buckets::BucketDirectory;
-use crate::replicas::guard::Setbacks;
+use crate::replicas::guard::{ReplicasChanged, Setbacks};
 use crate::rows::{Micros, bigint, row};
 use crate::statements::Cql;
 
@@ -102,9 +102,7 @@ impl Core {
         }
 
         let number = folder.refreshes.fetch_add(1, Ordering::SeqCst) + 1;
-        let replicas = &self.session.replicas;
         for is_last in [false, true] {
-            let setbacks = replicas.setbacks();
             let refresh = Refresh {
                 core: self,
                 folder,
@@ -116,8 +114,7 @@ impl Core {
                 break;
             };
 
-            // If it has just found empty replicas, another attempt reads all replicas.
-            if is_last || replicas.setbacks() == setbacks {
+            if is_last || !ReplicasChanged::is_cause_of(&error) {
                 return Err(error);
             }
         }
@@ -366,7 +363,9 @@ impl<'a> Refresh<'a> {
         let retired = known.filter(|bucket| !baseline.buckets.contains_key(bucket));
         rows.extend(retired.map(|&bucket| (bucket, Vec::new())));
 
-        if old.is_none() || self.folder.rows.lock().loses_messages_by(&rows) {
+        let validity = baseline.head.chosen_validity;
+        let is_continued = old.is_some_and(|old| old.head.chosen_validity == validity);
+        if !is_continued || self.folder.rows.lock().loses_messages_by(&rows) {
             self.check_absence(setbacks).await?;
         } else if has_new_uids {
             // A message that is missed now would later appear below UIDNEXT.

@@ -60,9 +60,9 @@ impl UidLists for Cassandra {
 
 impl Core {
     async fn uid_list(&self, folder: FolderKey) -> StoreResult<UidList> {
-        let epoch = self.read_epoch(ConsistencyProfile::Heal).await?;
         let replicas = &self.session.replicas;
         let setbacks = replicas.setbacks();
+        let epoch = self.read_epoch(ConsistencyProfile::Heal).await?;
         let head = self.read_final_head(LIST, folder).await?;
         let listed = self.list_all(LIST, folder).await?;
         replicas.check_reads_since(LIST, setbacks).await?;

@@ -64,14 +64,29 @@ struct GuardState {
     expires_at: Moment,
     /// The number of refreshes that have ended.
     refreshes: u64,
-    setbacks: Setbacks,
+    /// How often a new view has shown that reads on the previous one may have missed rows.
+    setbacks: u64,
     next_note_at: Moment,
     next_placement_at: Moment,
 }
 
-/// How often a new view has shown that reads on the previous one may have missed rows.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Setbacks(u64);
+/// The number of setbacks before some reads, and when these began.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Setbacks {
+    count: u64,
+    counted_at: Moment,
+}
+
+/// Reads may have missed rows. Another attempt can find all of them.
+#[derive(Debug, thiserror::Error)]
+#[error("the replicas have just changed")]
+pub(crate) struct ReplicasChanged;
+
+impl ReplicasChanged {
+    pub(crate) fn is_cause_of(error: &StoreError) -> bool {
+        std::error::Error::source(error).is_some_and(<dyn std::error::Error>::is::<Self>)
+    }
+}
 
 impl GuardState {
     /// The level at which a read finds all rows, or why there is none.
@@ -130,7 +145,10 @@ impl ReplicaGuard {
 
     /// Call it before the reads that [`Self::check_reads_since`] is to cover.
     pub(crate) fn setbacks(&self) -> Setbacks {
-        self.state.lock().setbacks
+        Setbacks {
+            count: self.state.lock().setbacks,
+            counted_at: self.options.clock.now(),
+        }
     }
 
     /// Reads the view anew, and fails if reads may have met empty replicas since `before`. It is
@@ -150,11 +168,14 @@ impl ReplicaGuard {
             self.options.clock.sleep(delay).await;
         }
 
-        if self.setbacks() == before {
-            Ok(())
-        } else {
-            Err(unexpected_answer(verb, "empty replicas have just joined"))
+        let replication = self.state.lock().view.actual.clone();
+        let confirmation = self
+            .connection
+            .coordinators_confirm(&replication, before.counted_at);
+        if !confirmation.await || self.state.lock().setbacks != before.count {
+            return Err(unexpected_answer(verb, ReplicasChanged));
         }
+        Ok(())
     }
 
     /// Whether reads need all replicas, as of the last read.
@@ -332,7 +353,7 @@ impl ReplicaGuard {
             && level != previous_level
             && level != Ok(ConsistencyProfile::Read)
         {
-            state.setbacks.0 += 1;
+            state.setbacks += 1;
         }
 
         // Only now may the driver prefer the new replicas, which answer from their own data first.

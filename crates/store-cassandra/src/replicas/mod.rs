@@ -16,6 +16,7 @@
 pub(crate) mod canaries;
 mod canary_check;
 pub(crate) mod confirm;
+pub(crate) mod coordinators;
 pub(crate) mod guard;
 pub(crate) mod incomplete;
 pub(crate) mod record;

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::record::{Hosts, ReplicaCounts, ReplicaRecord};
 use super::survey::has_version;
 use super::view::{Loss, ReplicaView};
-use crate::cluster::node_query::{query_node, rows_of};
+use crate::cluster::node_query::{QueryError, query_node, rows_of};
 use crate::error::server_error;
 use crate::schema::versions::OLDEST;
 use crate::schema::{SchemaEditor, with_retries};
@@ -104,6 +104,25 @@ pub(crate) async fn read_once(
         hosts,
         loss: Loss::None,
     })
+}
+
+/// The replication as the node with this host ID knows it.
+pub(super) async fn replication_on(
+    session: &Session,
+    keyspace: &str,
+    host: uuid::Uuid,
+) -> Result<ReplicaCounts, QueryError> {
+    let state = session.get_cluster_state();
+    let node = state
+        .get_nodes_info()
+        .iter()
+        .find(|node| node.host_id == host);
+    let node = node.ok_or_else(|| QueryError::Failed("the node has left the ring".to_owned()))?;
+
+    let query = in_keyspace(node_queries::REPLICATION, keyspace);
+    let mut rows = query_node::<(HashMap<String, String>, i64)>(session, node, &query).await?;
+    let (replication, _) = rows.pop().unwrap_or_default();
+    Ok(counts(session, &replication))
 }
 
 /// Asks one node for the table of the record. Another one may not have its latest schema yet.

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_store_cassandra::connection::{Connection as _, Driver};
+use cassmail_store_cassandra::connection::{
+    Connection as _, ConsistencyProfile, Cql, Driver, Paging,
+};
 use cassmail_store_cassandra::{
     Cassandra, ClusterCheck, CommitLog, Finding, OpenError, Options, RepairState, State,
     check_cluster,
 };
+use scylla::value::{CqlValue, MaybeUnset};
 
 use crate::support::{Keyspace, OffsetClock};
 
@@ -90,6 +93,31 @@ async fn a_keyspace_without_durable_writes_is_treated_like_a_periodic_commit_log
     assert_eq!(worst(topic(&check, "commit log")), State::Failed);
     assert!(matches!(refused, Some(OpenError::NoDurableWrites(_))));
     assert_ne!(allowed.expect("opening").periodic_commit_logs, 0);
+}
+
+#[tokio::test]
+async fn only_the_coordinators_of_recent_reads_are_asked_for_their_replication() {
+    let keyspace = Keyspace::empty().await;
+    let clock = Arc::new(OffsetClock::default());
+    let options = keyspace.options(Arc::clone(&clock));
+    let driver = Driver::open(&options).await.expect("opening");
+    let actual = driver.replicas().await.expect("the replicas").actual;
+    let mut other = actual.clone();
+    other.insert("dc1".to_owned(), 7);
+
+    let before = options.clock.now();
+    let key = vec![MaybeUnset::Set(CqlValue::Text("any".to_owned()))];
+    let read = driver.read(ConsistencyProfile::Read, Cql::ReadMeta, &key, Paging::Off);
+    read.await.expect("a read");
+    clock.advance(Duration::from_secs(1));
+
+    assert!(driver.coordinators_confirm(&actual, before).await);
+    assert!(!driver.coordinators_confirm(&other, before).await);
+    assert!(
+        driver
+            .coordinators_confirm(&other, options.clock.now())
+            .await
+    );
 }
 
 #[tokio::test]

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::Clock;
+use cassmail_mail::{Clock, Moment};
 use cassmail_store_cassandra::connection::{
     BoundRow, Connection, ConsistencyProfile, Coordinators, Cql, Page, Paging, QueryError,
-    ReplicaView,
+    ReplicaCounts, ReplicaView,
 };
 use cassmail_store_cassandra::{ClusterCondition, DataCenter, OpenError, Options};
 use futures_util::future::{BoxFuture, ready};
@@ -217,9 +217,19 @@ impl Connection for Client {
         let answer = if nodes.all(|node| state.network.state(node) == NodeState::Down) {
             Err(ExecutionError::EmptyPlan)
         } else {
-            Ok(state.replica_view())
+            let outdated = state.outdated_view.clone();
+            Ok(outdated.unwrap_or_else(|| state.replica_view()))
         };
         Box::pin(ready(answer))
+    }
+
+    fn coordinators_confirm<'a>(
+        &'a self,
+        replication: &'a ReplicaCounts,
+        _since: Moment,
+    ) -> BoxFuture<'a, bool> {
+        let actual = self.cluster.state().replica_view().actual;
+        Box::pin(ready(actual == *replication))
     }
 
     fn note_replica_changes(&self, mut seen: ReplicaView) -> BoxFuture<'_, Result<(), OpenError>> {

@@ -195,6 +195,12 @@ impl Cluster {
         state.place_replicas(&factors);
     }
 
+    /// Lets only coordinators learn of later changes of the schema, until [`Self::finish_gossip`].
+    pub fn delay_schema_changes(&self) {
+        let mut state = self.state();
+        state.outdated_view = Some(state.replica_view());
+    }
+
     /// Does what the manual asks for after [`Self::set_replicas`]. Returns false if the repair
     /// fails, since some nodes do not reach each other.
     pub fn complete_replicas(&self) -> bool {
@@ -252,6 +258,7 @@ impl Cluster {
     /// Lets all nodes learn now which others they reach; otherwise that takes up to 30 s.
     pub fn finish_gossip(&self) {
         let state = &mut *self.state();
+        state.outdated_view = None;
         for node in state.layout.all_nodes() {
             state.network.gossip(node, state.now);
         }

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_store_cassandra::connection::Cql;
+use cassmail_store_cassandra::connection::{Cql, ReplicaView};
 
 use super::fault::Faults;
 use super::link::LinkQueues;
@@ -96,6 +96,8 @@ pub(super) struct State {
     pub(super) ring: Ring,
     /// The replication factor of each data center, as the schema has it.
     pub(super) factors: Vec<usize>,
+    /// What nodes answer that an `ALTER KEYSPACE` has not reached yet; none if it has reached all.
+    pub(super) outdated_view: Option<ReplicaView>,
     pub(super) record: StoredRecord,
     pub(super) network: Network,
     pub(super) link_queues: LinkQueues,
@@ -124,6 +126,7 @@ impl State {
             now,
             ring: Ring::new(layout, &mut random),
             factors: vec![layout.replicas; layout.data_centers],
+            outdated_view: None,
             record: StoredRecord::new(layout),
             random,
             network: Network::new(layout, now),

@@ -1,7 +1,9 @@
 //! IMAP while a cluster is upgraded, grows, loses a data center, or is restored.
 
-use cassmail_simulation::cassandra::{Layout, NodeState};
-use cassmail_store::{ErrorKind, Store as _};
+use std::time::Duration;
+
+use cassmail_simulation::cassandra::{Cql, Failure, Fault, Layout, NodeState};
+use cassmail_store::{ErrorKind, Maildrops as _, Store as _};
 
 use super::SETTLING_TIME;
 use super::cuts::Sides;
@@ -193,10 +195,11 @@ async fn while_replicas_are_empty_a_view_is_whole_or_fails() {
     }
 }
 
-/// The server has just read the replication, so it still trusts a quorum of the new replicas.
+/// The server still trusts a quorum of the new replicas: it has just read the replication, or the
+/// change has not reached the node that it asks.
 #[tokio::test]
 async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
-    for seed in 0..64 {
+    for seed in 0..128 {
         let cluster = TestCluster::new(seed, THREE_NODES);
         cluster.model.set_replicas(0, 1);
         assert!(cluster.model.complete_replicas());
@@ -210,6 +213,9 @@ async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
         let validity = cached.0.latest().validity();
         let uncached = cluster.server(0).await;
 
+        if seed % 2 == 1 {
+            cluster.model.delay_schema_changes();
+        }
         cluster.model.set_replicas_at_once(0, 3);
         let opened = uncached.try_open(bob).await.map(|inbox| inbox.0.latest());
         for result in [opened, cached.0.refresh().await] {
@@ -223,8 +229,50 @@ async fn right_after_empty_replicas_have_joined_a_view_is_whole_or_fails() {
             }
         }
 
+        cluster.model.finish_gossip();
         cluster.pass(SETTLING_TIME).await;
         assert_eq!(cached.ids().await, ids, "seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn no_uid_changes_while_a_change_of_the_replication_spreads() {
+    for seed in 0..64 {
+        let cluster = TestCluster::new(seed, THREE_NODES);
+        cluster.model.set_replicas(0, 1);
+        assert!(cluster.model.complete_replicas());
+        cluster.pass(SETTLING_TIME).await;
+        let server = cluster.server(0).await;
+        let bob = server.account("bob").await;
+        server.deliver(&[bob], 100).await;
+        let inbox = server.open(bob).await;
+        let shown = inbox.numbers().await;
+        server.deliver(&[bob], 100).await;
+
+        // The change falls between the look and the claim, and the only old replica may be away.
+        let slow_listing = Fault::new(Failure::Late(Duration::from_secs(1)));
+        server
+            .client
+            .inject(slow_listing.statement(Cql::ListMessages).times(1));
+        let change = async {
+            cluster.pass(Duration::from_millis(500)).await;
+            cluster.model.delay_schema_changes();
+            cluster.model.set_replicas_at_once(0, 3);
+
+            // These listings repair the directory into the new replicas, but not the head.
+            for _ in 0..10 {
+                let _may_fail = server.store.list(bob.inbox()).await;
+            }
+            let node = usize::try_from(seed % 3).unwrap();
+            cluster.model.set_node(node, NodeState::Down);
+        };
+        let (_may_fail, ()) = tokio::join!(inbox.0.refresh(), change);
+
+        cluster.model.calm();
+        cluster.model.finish_gossip();
+        cluster.pass(SETTLING_TIME).await;
+        let later = inbox.numbers().await;
+        assert_eq!(later[..1], shown, "seed {seed}");
     }
 }
 
