@@ -95,11 +95,21 @@ pub(crate) async fn connect(options: &Options) -> Result<Session, OpenError> {
         builder = builder.authenticator_provider(Arc::new(login));
     }
 
-    builder.build().await.map_err(|error| OpenError::Connect {
+    let session = builder.build().await.map_err(|error| OpenError::Connect {
         contact_points: options.contact_points.join(", "),
         // The text already names the causes, so they are not shown again.
         source: explain(&error.to_string(), options).into(),
-    })
+    })?;
+
+    // If the driver's first read of the nodes fails, it starts with placeholders for them.
+    let state = session.get_cluster_state();
+    let mut nodes = state.get_nodes_info().iter();
+    if nodes.any(|node| node.datacenter.is_none())
+        && let Err(error) = session.refresh_metadata().await
+    {
+        tracing::debug!(%error, "reading the nodes of Cassandra failed");
+    }
+    Ok(session)
 }
 
 /// The error of the driver in one line, with a hint that the driver cannot give: a node that

@@ -69,6 +69,9 @@ pub(crate) async fn replication() -> Replication {
     const MAX_REPLICAS: u32 = 3;
     let builder = session_builder(&contact_points());
     let session = builder.build().await.expect("a session");
+    // Only this call reports an error; after a failed first read the driver has placeholders.
+    session.refresh_metadata().await.expect("the nodes");
+
     let mut centers = BTreeMap::<String, u32>::new();
     for node in session.get_cluster_state().get_nodes_info() {
         let center = node.datacenter.clone().expect("a data center");
@@ -150,17 +153,15 @@ impl Keyspace {
             keyspace.empty_tables().await;
             return keyspace;
         }
-        let keyspace = Self {
-            name: format!(
-                "contract_{}_{}",
-                std::process::id(),
-                KEYSPACE_COUNT.fetch_add(1, Ordering::SeqCst)
-            ),
-        };
-        let options = keyspace.options(Arc::new(OffsetClock::default()));
+
+        // Dropping `Self` offers the keyspace to other tests, so it has to exist first.
+        let number = KEYSPACE_COUNT.fetch_add(1, Ordering::SeqCst);
+        let name = format!("contract_{}_{number}", std::process::id());
+        let clock = Arc::new(OffsetClock::default());
+        let options = options_for(contact_points(), "dc1", &name, clock);
         let made = init(&options, &replication().await).await;
         made.expect("a schema");
-        keyspace
+        Self { name }
     }
 
     /// An empty keyspace as `store migrate --yes` leaves it after this version of the schema.
