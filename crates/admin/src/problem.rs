@@ -147,6 +147,7 @@ impl From<AdministrationError> for Problem {
             | E::NoSuchAccount(_)
             | E::NoSuchAlias(_)
             | E::NoSuchMessage(..)
+            | E::NoSuchFolder(..)
             | E::NotInTrash(..)
             | E::NotInBackup(_)
             | E::NoSuchEntry(_)
@@ -166,7 +167,10 @@ impl From<AdministrationError> for Problem {
             | E::RenamedSinceBackup(..)
             | E::RemovedSinceBackup(_)
             | E::AppPasswordExists(..) => conflict(Kind::AlreadyExists),
-            E::DomainInUse(..) | E::DomainHasAlias(..) | E::OlderNodes(..) => conflict(Kind::InUse),
+            E::DomainInUse(..)
+            | E::DomainHasAlias(..)
+            | E::OlderNodes(..)
+            | E::MovedDuringExport => conflict(Kind::InUse),
             E::TooManyAppPasswords(_)
             | E::TooManySenders(..)
             | E::TooManyDeputies(..)

@@ -32,6 +32,7 @@ mod header;
 mod line_ends;
 mod lines;
 pub mod maildir;
+pub mod maildir_export;
 pub mod mbox;
 mod receipt_time;
 mod uid_list;

@@ -2,10 +2,7 @@
 //! that it took over from the server before it.
 
 use std::collections::HashMap;
-use std::fmt::Write as _;
 use std::io::Read;
-
-use cassmail_mail::Uidl;
 
 use crate::lines::{ListError, ListLines, number};
 use crate::maildir::base_name;
@@ -62,20 +59,6 @@ impl UidList {
     /// What is known about the file with this name; none if Dovecot has not seen it yet.
     pub fn message(&self, file_name: &[u8]) -> Option<&ListedMessage> {
         self.messages.get(base_name(file_name))
-    }
-
-    /// Writes a list in which each file keeps its unique ID and its place. Dovecot then shows the
-    /// same messages by POP3.
-    pub fn write<'m>(
-        uid_validity: u32,
-        messages: impl ExactSizeIterator<Item = (&'m str, &'m Uidl)>,
-    ) -> String {
-        let next = messages.len().saturating_add(1);
-        let mut list = format!("3 V{uid_validity} N{next}\n");
-        for (number, (name, unique_id)) in (1_usize..).zip(messages) {
-            let _ = writeln!(list, "{number} P{unique_id} O{number} :{name}");
-        }
-        list
     }
 }
 
@@ -189,18 +172,6 @@ mod tests {
         let saved = read("\u{feff}3 N2 V1\r\n1 :a\r\n").unwrap();
         assert_eq!(saved, read("3 N2 V1\n1 :a\n").unwrap());
         assert!(read("3 V1 N2\r1 :a\r").is_err());
-    }
-
-    #[test]
-    fn what_is_written_is_read_again() {
-        let ids: Vec<Uidl> = ["x", "0:P"].map(|id| id.parse().unwrap()).into();
-        let names = ["1.M1.cassmail", "2.M2.cassmail"];
-        let list = UidList::write(5, names.into_iter().zip(&ids));
-        let list = UidList::read(list.as_bytes()).unwrap();
-        assert_eq!(list.uid_validity, 5);
-        let second = list.message(b"2.M2.cassmail").unwrap();
-        assert_eq!((second.uid, second.order), (2, Some(2)));
-        assert_eq!(second.unique_id.as_deref(), Some("0:P"));
     }
 
     #[test]

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
-use cassmail_mail::AccountId;
+use cassmail_mail::{AccountId, FolderKey, Moment};
+use cassmail_store::folders::FolderList;
 use parking_lot::Mutex;
 
 /// The state of one account while it has sessions. Both locks serve their callers in order.
@@ -17,10 +18,27 @@ pub(crate) struct SharedAccount {
     pub(crate) search: tokio::sync::Mutex<()>,
     /// Bytes that its connections hold while they wait for their clients.
     pub(crate) held_bytes: Arc<AtomicUsize>,
-    /// The number of its sessions that have opened the INBOX.
-    pub(crate) inbox_sessions: Arc<AtomicUsize>,
+    /// For each folder, the number of sessions that have it open.
+    folder_sessions: Mutex<HashMap<FolderKey, Weak<AtomicUsize>>>,
+    /// The list of its folders, and when that was read.
+    pub(crate) folder_list: Mutex<Option<(Arc<FolderList>, Moment)>>,
     /// Bytes that it may still store before the size of its trash is checked again.
     pub(crate) unchecked_allowance: Mutex<u64>,
+}
+
+impl SharedAccount {
+    /// The number of sessions that have a folder open.
+    pub(crate) fn sessions_of(&self, folder: FolderKey) -> Arc<AtomicUsize> {
+        let mut counts = self.folder_sessions.lock();
+        if let Some(count) = counts.get(&folder).and_then(Weak::upgrade) {
+            return count;
+        }
+
+        counts.retain(|_, count| count.strong_count() > 0);
+        let count = Arc::default();
+        counts.insert(folder, Arc::downgrade(&count));
+        count
+    }
 }
 
 /// What one session adds to a sum of its account, until it is dropped.
@@ -35,6 +53,11 @@ impl Contribution {
             sum: Arc::clone(sum),
             own: 0,
         }
+    }
+
+    /// The parts of all sessions together.
+    pub(crate) fn sum(&self) -> usize {
+        self.sum.load(Ordering::Relaxed)
     }
 
     /// Sets the session's part, and returns the new sum.

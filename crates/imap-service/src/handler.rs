@@ -103,7 +103,18 @@ fn continues_work(question: &Question) -> bool {
 /// do not pay for their size.
 async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
     match question {
-        Question::Status | Question::Select => Answer::View(Box::pin(user.open_inbox()).await),
+        Question::Folders => Answer::Names(Box::pin(user.mailbox().folder_names()).await),
+        Question::Subscriptions => Answer::Names(Box::pin(user.mailbox().subscriptions()).await),
+        Question::ChangeFolders(change) => {
+            Answer::Outcome(Box::pin(user.mailbox().change_folders(change)).await)
+        }
+        Question::BeginDeletion(name) => {
+            Answer::Outcome(Box::pin(user.begin_deletion(&name)).await)
+        }
+        Question::DeletePortion => Answer::Deleted(Box::pin(user.delete_portion()).await),
+
+        Question::Status(name) => Answer::View(Box::pin(user.open_target(&name)).await),
+        Question::Select(name) => Answer::View(Box::pin(user.select(&name)).await),
         Question::Refresh => Answer::View(user.mailbox().refresh().await),
         // Each portion of a FETCH ends with one of these two.
         Question::LatestView => {
@@ -117,8 +128,10 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
             tokio::task::yield_now().await;
             Answer::View(user.mailbox().latest_view())
         }
-        // The INBOX stays open: the next command would have to list it again.
-        Question::Unselect => Answer::Done,
+        Question::Unselect => {
+            user.unselect();
+            Answer::Done
+        }
 
         Question::OpenMessage(uid, offset) => Answer::Opened(user.open_message(uid, offset).await),
         Question::Read(uid, offset) => Answer::Piece(user.read(uid, offset).await),
@@ -143,6 +156,9 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
             Answer::FlagsChanged(Box::pin(user.mailbox().change_flags(&uids, change)).await)
         }
         Question::Expunge(uids) => Answer::Removed(Box::pin(user.mailbox().expunge(&uids)).await),
+        Question::OpenTarget(name) => {
+            Answer::Outcome(Box::pin(user.open_target(&name)).await.map(drop))
+        }
         Question::Copy(uids) => {
             Answer::Copied(Box::pin(user.mailbox().copy(&uids, CopyMode::Copy)).await)
         }
@@ -154,8 +170,8 @@ async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
             withdrawn.map_or(Answer::CopiesRemain, |()| Answer::Done)
         }
 
-        Question::BeginUpload(upload) => {
-            Answer::UploadBegun(Box::pin(user.begin_upload(upload)).await)
+        Question::BeginUpload(name, upload) => {
+            Answer::UploadBegun(Box::pin(user.begin_upload(&name, upload)).await)
         }
         Question::CommitUpload => Answer::Appended(Box::pin(user.commit_upload()).await),
         Question::CancelUpload => {

@@ -1,5 +1,7 @@
 //! The limits of a folder. They hold for what its owner adds; deliveries never stop at them.
 
+use std::collections::HashSet;
+
 use cassmail_imap::{FolderLimit, Refusal};
 use cassmail_mail::{Flags, FolderView};
 
@@ -48,12 +50,14 @@ pub(crate) fn check_messages(messages: usize) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks that a folder can take the keywords of these flags.
-pub(crate) fn check_new_keywords(view: &FolderView, flags: &Flags) -> Result<(), Refusal> {
-    let new = flags
-        .keywords()
-        .filter(|name| !view.has_keyword(name))
-        .count();
+/// Checks that a folder can take the keywords of all these flags.
+pub(crate) fn check_new_keywords<'a>(
+    view: &FolderView,
+    flags: impl IntoIterator<Item = &'a Flags>,
+) -> Result<(), Refusal> {
+    let keywords = flags.into_iter().flat_map(Flags::keywords);
+    let unknown = keywords.filter(|name| !view.has_keyword(name));
+    let new = HashSet::<_>::from_iter(unknown.map(str::to_ascii_lowercase)).len();
     if new > 0 && view.keywords().len() + new > MAX_FOLDER_KEYWORDS {
         return Err(Refusal::Limit(FolderLimit::Keywords(MAX_FOLDER_KEYWORDS)));
     }

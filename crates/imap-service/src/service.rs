@@ -4,10 +4,12 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::{AccountId, LruMap, Moment};
 use cassmail_service::{MailboxAccess, Services};
 use cassmail_store::folders::MailFolders;
 use cassmail_store::{StoreResult, Timeout};
 use cassmail_wire::Peer;
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, Semaphore};
 
 use crate::accounts::AccountTable;
@@ -18,6 +20,9 @@ const MAX_CONCURRENT_SEARCHES: usize = 4;
 
 /// Maximum number of batches of summaries that are written at once. Any others are dropped.
 const MAX_CONCURRENT_SUMMARY_WRITES: usize = 32;
+
+/// Maximum number of accounts for which the last check of their deleted folders is known.
+const MAX_REMEMBERED_CHECKS: usize = 100_000;
 
 /// A new epoch of UIDs begins with the next full second, unless the clock is wrong.
 const MAX_EPOCH_WAIT: Duration = Duration::from_secs(1);
@@ -47,6 +52,8 @@ pub struct ImapService {
     pub(crate) accounts: AccountTable,
     pub(crate) search_slots: Semaphore,
     pub(crate) summary_write_slots: Arc<Semaphore>,
+    /// When the deleted folders of each account were last searched for mail.
+    pub(crate) deleted_folder_checks: Mutex<LruMap<AccountId, Option<Moment>>>,
     /// Set once the store gives UIDs.
     prepared: OnceCell<()>,
 }
@@ -61,6 +68,7 @@ impl ImapService {
             accounts: AccountTable::default(),
             search_slots: Semaphore::new(MAX_CONCURRENT_SEARCHES),
             summary_write_slots: Arc::new(Semaphore::new(MAX_CONCURRENT_SUMMARY_WRITES)),
+            deleted_folder_checks: Mutex::new(LruMap::with_capacity(MAX_REMEMBERED_CHECKS)),
             prepared: OnceCell::new(),
         }))
     }

@@ -119,6 +119,14 @@ impl Next {
             _ => Self::Done(refusal.into()),
         }
     }
+
+    /// Ends an APPEND, a COPY or a MOVE whose target the handler has refused.
+    pub(crate) fn target_refused(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::AccountGone => Self::Revoked,
+            _ => Self::Done(Completion::of_target(refusal)),
+        }
+    }
 }
 
 /// Asks a question, and continues with a closure whose pattern has to match the answer.

@@ -47,8 +47,8 @@ pub use limits::Limits;
 pub use note::{ForeignProtocol, Note};
 pub use options::{ClearTextLogin, Options, TlsOffer};
 pub use question::{
-    Answer, Appended, CopiedPortion, FolderLimit, LoginRefusal, MAX_SUMMARIES, Question,
-    QuotaResource, QuotaState, ReadRefusal, Refusal, UidPair, Upload,
+    Answer, Appended, CopiedPortion, FolderChange, FolderLimit, LoginRefusal, MAX_SUMMARIES,
+    Question, QuotaResource, QuotaState, ReadRefusal, Refusal, UidPair, Upload,
 };
 pub use response::connection_refused;
 pub use session::Session;

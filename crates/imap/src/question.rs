@@ -1,12 +1,13 @@
 //! The questions that an IMAP session asks its handler, and their answers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_headers::mime::{EncodedSummary, SearchFindings, SearchTerms};
 use cassmail_mail::{
-    Attributes, FlagChange, FolderMessage, FolderView, Removed, Stored, Uid, UidValidity,
+    Attributes, FlagChange, FolderMessage, FolderName, FolderNameError, FolderView, Removed,
+    Stored, Uid, UidValidity,
 };
 pub use cassmail_wire::sasl::LoginRefusal;
 use cassmail_wire::sasl::scram::ScramStart;
@@ -26,10 +27,20 @@ pub enum Question {
     LogIn(LoginAttempt),
     /// May the user who has logged in use their mailbox now? Answer: [`Answer::Admitted`].
     Admit,
-    /// What does the INBOX have? The selection stays. Answer: [`Answer::View`].
-    Status,
-    /// Select the INBOX. After a failure, no folder is selected. Answer: [`Answer::View`].
-    Select,
+    /// Which folders are there? Answer: [`Answer::Names`].
+    Folders,
+    /// To which names has the user subscribed? Answer: [`Answer::Names`].
+    Subscriptions,
+    /// Change the list of folders. Answer: [`Answer::Outcome`].
+    ChangeFolders(FolderChange),
+    /// Prepare to delete this folder with the mail that it has now. Answer: [`Answer::Outcome`].
+    BeginDeletion(FolderName),
+    /// Remove some of that mail; or the folder, if none is left. Answer: [`Answer::Deleted`].
+    DeletePortion,
+    /// What does this folder have? The selection stays. Answer: [`Answer::View`].
+    Status(FolderName),
+    /// Select a folder. After a failure, none is selected. Answer: [`Answer::View`].
+    Select(FolderName),
     /// End the selection. Answer: [`Answer::Done`].
     Unselect,
     /// What does the selected folder have now? Answer: [`Answer::View`].
@@ -60,7 +71,9 @@ pub enum Question {
     ChangeFlags(Vec<Uid>, FlagChange),
     /// Remove those of these messages that have the flag `\Deleted`. Answer: [`Answer::Removed`].
     Expunge(Vec<Uid>),
-    /// Copy the first of these messages to the INBOX, at least one. After a failure, this question
+    /// Make this folder the target of the following copies. Answer: [`Answer::Outcome`].
+    OpenTarget(FolderName),
+    /// Copy the first of these messages to the target, at least one. After a failure, this question
     /// has left no copies, as far as possible. Answer: [`Answer::Copied`].
     Copy(Vec<Uid>),
     /// Like [`Question::Copy`], and remove the originals afterwards.
@@ -68,8 +81,8 @@ pub enum Question {
     /// Remove the copies of a COPY that has failed. Answer: [`Answer::Done`] or
     /// [`Answer::CopiesRemain`].
     WithdrawCopies(Vec<UidPair>),
-    /// Begin a message for the INBOX; its pieces follow. Answer: [`Answer::UploadBegun`].
-    BeginUpload(Upload),
+    /// Begin a message for this folder; its pieces follow. Answer: [`Answer::UploadBegun`].
+    BeginUpload(FolderName, Upload),
     /// Store the message. Answer: [`Answer::Appended`].
     CommitUpload,
     /// Drop the message. Answer: [`Answer::Done`].
@@ -90,6 +103,12 @@ pub enum Answer {
     /// To any question between two responses, which was not carried out: the login is no longer
     /// valid. The session ends.
     Revoked,
+    /// To [`Question::Folders`] and [`Question::Subscriptions`].
+    Names(Result<BTreeSet<FolderName>, Refusal>),
+    /// To the questions that have no result, and can be refused.
+    Outcome(Result<(), Refusal>),
+    /// To [`Question::DeletePortion`]: whether the folder is deleted now.
+    Deleted(Result<bool, Refusal>),
     /// A complete view of a folder. The session drops it before it waits for its client, so a slow
     /// client keeps no outdated view in memory.
     View(Result<Arc<FolderView>, Refusal>),
@@ -121,6 +140,24 @@ pub enum Answer {
     Quota(Result<QuotaState, Refusal>),
     /// To the questions that have no result.
     Done,
+}
+
+/// A change of the names of folders.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FolderChange {
+    /// Create an empty folder.
+    Create(FolderName),
+    /// Give a folder, and those below it, another name.
+    Rename {
+        /// The present name.
+        from: FolderName,
+        /// The new name.
+        to: FolderName,
+    },
+    /// Subscribe to a name, which no folder needs to have.
+    Subscribe(FolderName),
+    /// End the subscription to a name, if there is one.
+    Unsubscribe(FolderName),
 }
 
 /// The message that an APPEND announces.
@@ -190,6 +227,18 @@ pub enum Refusal {
     StoreFull,
     /// The account has been removed: the session ends with BYE.
     AccountGone,
+    /// A data center does not answer, and the change needs all: `NO [UNAVAILABLE]`.
+    DataCenterAway,
+    /// No folder has the name: `NO [NONEXISTENT]`, or `NO [TRYCREATE]` for a target.
+    NoSuchFolder,
+    /// A folder has the name already: `NO [ALREADYEXISTS]`.
+    FolderExists,
+    /// Several folders had the name until now, and the client may mean any: `NO [INUSE]`.
+    AmbiguousName,
+    /// No folder can have the name: `NO [CANNOT]`, or `NO [LIMIT]`.
+    Name(FolderNameError),
+    /// The change is never possible, for this reason: `NO [CANNOT]`.
+    Cannot(&'static str),
     /// The mailbox has no room: `NO [OVERQUOTA]`.
     OverQuota,
     /// A message that has to be copied cannot be read: `NO [CORRUPTION]`.
@@ -198,9 +247,15 @@ pub enum Refusal {
     Limit(FolderLimit),
 }
 
-/// A limit of a folder or of a message, with its value.
+/// A limit of a mailbox, a folder or a message, with its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FolderLimit {
+    /// The number of folders, with the levels above them.
+    #[error("a mailbox can have at most {0} folders, and as many that were recently deleted")]
+    Folders(usize),
+    /// The number of subscribed names.
+    #[error("a mailbox can have at most {0} subscriptions")]
+    Subscriptions(usize),
     /// The number of messages.
     #[error("a folder can have at most {0} messages")]
     Messages(usize),

@@ -1,4 +1,4 @@
-//! What a mail folder keeps of a message besides its text: flags and date (RFC 3501 2.3).
+//! What a mail folder keeps of a message besides its text: flags, date (RFC 3501 2.3), and origin.
 
 use crate::{Flags, MessageId};
 
@@ -9,7 +9,7 @@ pub struct InternalDate {
     pub seconds: i64,
 }
 
-/// The flags and the date of a message in one mail folder.
+/// The flags, the date and the origin of a message in one mail folder.
 ///
 /// There is no default: code that stores a message again has to say what becomes of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct Attributes {
     pub flags: Flags,
     /// None if the date is the time of the message ID.
     pub date: Option<InternalDate>,
+    /// The ID under which the message first arrived; none unless it is a copy, or was moved.
+    pub origin: Option<MessageId>,
 }
 
 impl Attributes {
@@ -26,7 +28,23 @@ impl Attributes {
         Self {
             flags: Flags::default(),
             date: None,
+            origin: None,
         }
+    }
+
+    /// The attributes of a copy of the message with this ID.
+    #[must_use]
+    pub fn of_copy(&self, id: MessageId) -> Self {
+        Self {
+            flags: self.flags.clone(),
+            date: Some(self.date_of(id)),
+            origin: Some(self.origin_of(id)),
+        }
+    }
+
+    /// The ID under which the message with this ID first arrived.
+    pub fn origin_of(&self, id: MessageId) -> MessageId {
+        self.origin.unwrap_or(id)
     }
 
     /// The date of the message with this ID.

@@ -197,6 +197,7 @@ mod tests {
             attributes: Attributes {
                 flags: Flags::from_stored(0, keywords),
                 date: None,
+                origin: None,
             },
         }
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use uuid::Uuid;
 
-use crate::{Address, Uidl, UnixTime, base32};
+use crate::{Address, FolderKey, Uidl, UnixTime, base32};
 
 /// The time from the epoch of version 1 UUIDs (1582-10-15) to the Unix epoch, in ticks of 100 ns.
 const GREGORIAN_TO_UNIX: u64 = 0x01B2_1DD2_1381_4000;
@@ -268,7 +268,7 @@ impl AccountId {
     /// Call it where it is decided that only the INBOX is meant, and pass the key on: a search for
     /// `inbox()` then finds each such decision.
     pub fn inbox(self) -> FolderKey {
-        FolderKey(self.0)
+        FolderKey::from_key(self.to_key())
     }
 
     /// Sixteen bytes, for keys.
@@ -291,33 +291,6 @@ impl fmt::Display for AccountId {
 impl fmt::Debug for AccountId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "AccountId({})", self.0)
-    }
-}
-
-/// The key under which a store keeps the messages of one mail folder, and its trash.
-///
-/// An account has one mail folder: [`AccountId::inbox`]. There is no implicit conversion between
-/// the two types, so that each caller of a store says which folder it means.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FolderKey(Uuid);
-
-impl FolderKey {
-    /// The account whose INBOX has this key: the reverse of [`AccountId::inbox`].
-    ///
-    /// Only for stores, which find keys in their rows and need the account: to see whether it
-    /// exists, or to name it in a report. Each call relies on every mail folder being an INBOX.
-    pub fn account_of_inbox(self) -> AccountId {
-        AccountId(self.0)
-    }
-
-    /// Sixteen bytes, for the keys of rows.
-    pub fn to_key(self) -> [u8; 16] {
-        *self.0.as_bytes()
-    }
-
-    /// Reads the bytes of [`FolderKey::to_key`].
-    pub fn from_key(key: [u8; 16]) -> Self {
-        Self(Uuid::from_bytes(key))
     }
 }
 
@@ -451,15 +424,6 @@ mod tests {
                 .collect::<Vec<_>>()
                 .is_sorted()
         );
-    }
-
-    #[test]
-    fn the_key_of_an_inbox_has_the_bytes_of_its_account() {
-        let account = AccountId::of(&"bob@example.org".parse().unwrap(), 1);
-        let inbox = account.inbox();
-        assert_eq!(inbox.to_key(), account.to_key());
-        assert_eq!(FolderKey::from_key(account.to_key()), inbox);
-        assert_eq!(inbox.account_of_inbox(), account);
     }
 
     #[test]

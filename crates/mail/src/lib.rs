@@ -28,6 +28,8 @@ mod domain;
 mod entry;
 mod envelope;
 mod flags;
+mod folder_key;
+mod folder_name;
 mod folder_view;
 mod hex;
 mod id;
@@ -42,6 +44,7 @@ mod reject_reason;
 mod remote;
 mod secret;
 mod sender_options;
+mod standard_folder;
 mod time;
 mod tlsa;
 mod uid;
@@ -56,9 +59,11 @@ pub use domain::{Domain, DomainError};
 pub use entry::{MaildropEntry, SurrogateSize, delivered_to_length, delivered_to_line};
 pub use envelope::{Delivery, Owner, ReversePath};
 pub use flags::{FlagChange, FlagError, Flags, MAX_KEYWORD_LENGTH, MAX_KEYWORDS, SystemFlag};
+pub use folder_key::{FolderKey, FolderKeyError};
+pub use folder_name::{FolderName, FolderNameError, MAX_FOLDER_NAME_LENGTH};
 pub use folder_view::{FolderMessage, FolderView};
 pub use hex::hex;
-pub use id::{AccountId, FolderKey, IdMinter, MessageId, MessageIdError, NodeId};
+pub use id::{AccountId, IdMinter, MessageId, MessageIdError, NodeId};
 pub use lru::LruMap;
 pub use network::{Network, NetworkError};
 pub use priority::Priority;
@@ -75,6 +80,7 @@ pub use sender_options::{
     EnvelopeId, Forward, MailOptions, NotifyOn, OriginalRecipient, ParameterError, RcptOptions,
     ReturnedPart, SenderOptions,
 };
+pub use standard_folder::StandardFolder;
 pub use time::{Moment, UnixTime};
 pub use tlsa::{TlsaMatching, TlsaRecord, TlsaSelector, TlsaUsage};
 pub use uid::{Uid, UidValidity};

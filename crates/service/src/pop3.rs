@@ -290,7 +290,7 @@ impl Pop3Handler {
 
         let unreadable = &self.service.unreadable;
         if let Some(user) = self.mailbox.as_ref().map(MailboxSession::user)
-            && unreadable.note_failure(user.id, id, error)
+            && unreadable.note_failure(user.id, user.id.inbox(), id, error)
         {
             tracing::warn!(
                 event = event::SERVICE_ADVICE,

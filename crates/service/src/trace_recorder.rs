@@ -16,6 +16,9 @@ use cassmail_wire::Peer;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+/// Maximum number of messages in one event, so that no event is too large.
+const MAX_IDS_PER_EVENT: usize = 200;
+
 /// The time between two batches, unless the node is busy.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -106,8 +109,6 @@ impl TraceRecorder {
         (account, user): (AccountId, &Address),
         by: RemovedBy,
     ) {
-        /// Maximum number of messages in one event, so that no event is too large.
-        const MAX_IDS_PER_EVENT: usize = 200;
         for some in ids.chunks(MAX_IDS_PER_EVENT) {
             let removed = EventKind::Removed {
                 messages: some.to_vec(),
@@ -116,6 +117,23 @@ impl TraceRecorder {
                 by,
             };
             self.record(peer, removed);
+        }
+    }
+
+    /// Records that a session has moved the messages with these origins. Never waits.
+    pub(crate) fn moved(
+        &self,
+        peer: &Peer,
+        ids: &[MessageId],
+        (account, user): (AccountId, &Address),
+    ) {
+        for some in ids.chunks(MAX_IDS_PER_EVENT) {
+            let moved = EventKind::Moved {
+                messages: some.to_vec(),
+                account,
+                user: user.clone(),
+            };
+            self.record(Some(peer), moved);
         }
     }
 
@@ -276,7 +294,9 @@ fn weight(kind: &EventKind) -> usize {
     let more = match kind {
         EventKind::Accepted(accepted) => accepted.recipients.len().saturating_mul(RECIPIENT_SIZE),
         EventKind::Refused(refused) => refused.recipients.len().saturating_mul(RECIPIENT_SIZE),
-        EventKind::Removed { messages, .. } => messages.len().saturating_mul(MESSAGE_ID_SIZE),
+        EventKind::Removed { messages, .. } | EventKind::Moved { messages, .. } => {
+            messages.len().saturating_mul(MESSAGE_ID_SIZE)
+        }
         EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
             of.recipients.len().saturating_mul(RECIPIENT_SIZE)
         }

@@ -92,27 +92,31 @@ statements! {
 
     /// Small: the buckets that may hold mail, and whether the account lives. The write time shows
     /// whether a bucket was listed again.
-    ReadDirectory: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), imap_since \
-        FROM mbox_dir WHERE uid = ?";
+    ReadDirectory: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), imap_since, \
+        account FROM mbox_dir WHERE uid = ?";
     /// The end of a directory, for a cached view of its folder.
-    ReadDirectoryEnd: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), imap_since \
-        FROM mbox_dir WHERE uid = ? AND bucket >= ?";
+    ReadDirectoryEnd: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), imap_since, \
+        account FROM mbox_dir WHERE uid = ? AND bucket >= ?";
     /// At the first listing for IMAP; the greatest value wins in any order.
     PutImapSince: Write = "INSERT INTO mbox_dir (uid, imap_since) VALUES (?, ?) USING TIMESTAMP ?";
+    /// Before a folder gets mail; never changed, and never withdrawn.
+    PutFolderAccount: Write =
+        "INSERT INTO mbox_dir (uid, account) VALUES (?, ?) USING TIMESTAMP ?";
     /// At each login: the directory with the copy of its account. No statement may name
     /// `copied` without both cells of the copy: a read repair could spread it without them.
     ReadMailbox: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, profile, \
         credentials, counted, WRITETIME(profile), WRITETIME(credentials), WRITETIME(counted), \
-        edits, address_mark, imap_since FROM mbox_dir WHERE uid = ?";
+        edits, address_mark, imap_since, account FROM mbox_dir WHERE uid = ?";
     /// As above, for the static cells, which each row has.
     ReadMailboxHead: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
         profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
-        WRITETIME(counted), edits, address_mark, imap_since FROM mbox_dir WHERE uid = ? LIMIT ?";
+        WRITETIME(counted), edits, address_mark, imap_since, account FROM mbox_dir \
+        WHERE uid = ? LIMIT ?";
     /// For a delivery: the copy of the account and the end of the directory, so that the cost does
     /// not grow with the mailbox.
     ReadNewestBuckets: Read = "SELECT bucket, everywhere, life, WRITETIME(everywhere), copied, \
         profile, credentials, counted, WRITETIME(profile), WRITETIME(credentials), \
-        WRITETIME(counted), edits, address_mark, imap_since FROM mbox_dir WHERE uid = ? \
+        WRITETIME(counted), edits, address_mark, imap_since, account FROM mbox_dir WHERE uid = ? \
         ORDER BY bucket DESC LIMIT ?";
     /// In one mutation with the original, and at its time.
     PutProfileCopy: Write = "INSERT INTO mbox_dir (uid, profile) VALUES (?, ?) USING TIMESTAMP ?";
@@ -204,10 +208,11 @@ statements! {
 
     /// A listing for IMAP. With the write time, a claim can write a row again.
     ListMessages: Read = "SELECT id, size, nchunks, codec, blob, shared, rcpt, uidl, surrogate, \
-        WRITETIME(size), uids, flags, received FROM mbox WHERE uid = ? AND bucket = ?";
+        WRITETIME(size), uids, flags, received, origin FROM mbox WHERE uid = ? AND bucket = ?";
     /// One message, before its flags are changed.
     ReadMessage: Read = "SELECT id, size, nchunks, codec, blob, shared, rcpt, uidl, surrogate, \
-        WRITETIME(size), uids, flags, received FROM mbox WHERE uid = ? AND bucket = ? AND id = ?";
+        WRITETIME(size), uids, flags, received, origin FROM mbox \
+        WHERE uid = ? AND bucket = ? AND id = ?";
     /// After its claim has won, at the time of the ID: the higher UID wins, and a removal over all.
     PutUid: Write =
         "UPDATE mbox USING TIMESTAMP ? SET uids[?] = ? WHERE uid = ? AND bucket = ? AND id = ?";
@@ -217,6 +222,9 @@ statements! {
     /// In one batch with its row, at the time of the ID.
     PutDate: Write =
         "UPDATE mbox USING TIMESTAMP ? SET received = ? WHERE uid = ? AND bucket = ? AND id = ?";
+    /// In one mutation with the row of a copy.
+    PutOrigin: Write =
+        "UPDATE mbox USING TIMESTAMP ? SET origin = ? WHERE uid = ? AND bucket = ? AND id = ?";
     /// A cache: no answer waits for it, and it may be lost.
     PutSummary: WriteLocal =
         "INSERT INTO mbox_summary (uid, bucket, id, d) VALUES (?, ?, ?, ?) USING TIMESTAMP ?";
@@ -413,7 +421,8 @@ statements! {
         WHERE uid = ? AND bucket = ? AND id >= ? AND id <= ?";
     /// The write time shows whether a bucket was listed again.
     WalkDirectories: Walk = "SELECT token(uid), uid, bucket, everywhere, life, \
-        WRITETIME(everywhere) FROM mbox_dir WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
+        WRITETIME(everywhere), account FROM mbox_dir \
+        WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// The address rows, which decide what a name is.
     WalkAddresses: Walk = "SELECT token(domain, local), domain, local, entry, WRITETIME(entry), \
         edits FROM address WHERE token(domain, local) > ? AND token(domain, local) <= ? LIMIT ?";
@@ -528,11 +537,11 @@ statements! {
         WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealDirectories: Heal = "SELECT token(uid), uid, bucket, everywhere, life, copied, profile, \
-        credentials, counted, edits, address_mark, imap_since FROM mbox_dir \
+        credentials, counted, edits, address_mark, imap_since, account FROM mbox_dir \
         WHERE token(uid) > ? AND token(uid) <= ? LIMIT ?";
     /// As above.
     HealRows: Heal = "SELECT token(uid, bucket), uid, bucket, id, size, nchunks, codec, blob, \
-        shared, rcpt, uidl, surrogate, uids, flags, received FROM mbox \
+        shared, rcpt, uidl, surrogate, uids, flags, received, origin FROM mbox \
         WHERE token(uid, bucket) > ? AND token(uid, bucket) <= ? LIMIT ?";
     /// As above.
     HealHeads: Heal = "SELECT token(uid), uid, first, newest, next, numbered, changed, gaps, \
@@ -672,9 +681,10 @@ impl Cql {
             Self::PutProfile | Self::PutCredentials | Self::PutAccountLifecycle => {
                 (Self::ReadAccount, &[0])
             }
-            Self::PutBucket | Self::PutMailboxLifecycle | Self::PutImapSince => {
-                (Self::ReadDirectory, &[0])
-            }
+            Self::PutBucket
+            | Self::PutMailboxLifecycle
+            | Self::PutImapSince
+            | Self::PutFolderAccount => (Self::ReadDirectory, &[0]),
             Self::PutProfileCopy
             | Self::PutCredentialsCopy
             | Self::PutCopied
@@ -954,7 +964,7 @@ mod tests {
             assert_eq!(key, bound(read.text()), "{cql:?}");
             healed += 1;
         }
-        assert_eq!(healed, 56);
+        assert_eq!(healed, 57);
     }
 
     #[test]

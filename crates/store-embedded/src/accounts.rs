@@ -9,6 +9,7 @@ use cassmail_store::directory::{
 };
 use cassmail_store::{Accounts, NewAccount, NewAlias, StoreFuture, StoreResult};
 
+use crate::folders::ownership::folders_of;
 use crate::index::{RowKey, Space};
 use crate::rows::{
     account_key, address_key, address_of, address_prefix, uid_next_key, usage_key, validity_key,
@@ -334,6 +335,9 @@ fn remove_account(group: &mut Group<'_>, address: &Address) -> Result<(), StepEr
     group.batch.remove(uid_next_key(id.inbox()));
     group.batch.remove(validity_key(id.inbox()));
     group.note_unknown_change(id.inbox());
+    for folder in folders_of(&**group.batch.base(), id, usize::MAX)? {
+        group.note_unknown_change(folder);
+    }
     let leaving = account_key(Space::Leaving, id);
     group.batch.put(leaving, Vec::new());
     Ok(())

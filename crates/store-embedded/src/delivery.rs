@@ -7,7 +7,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{Attributes, Delivery, MessageId, Owner, Stored};
+use cassmail_mail::{Attributes, Delivery, MessageId, Owner, ReversePath, Stored};
+use cassmail_store::directory::Profile;
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
@@ -17,13 +18,14 @@ use tokio::sync::oneshot;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 use crate::decode::octets;
+use crate::folders::ownership::{RowLookup as _, account_of_folder, folder_exists};
 use crate::format::Format;
 use crate::index::Space;
 use crate::maildrop_row::MaildropRow;
 use crate::queue::enqueue;
 use crate::rows::{MessageOwner, MessageRow, account_key};
 use crate::segment::{Chunk, Head, Kind, Record, compress_piece, encode_piece};
-use crate::shared::{Shared, engine};
+use crate::shared::{Shared, engine, unreadable};
 use crate::write_queue::Urgency;
 use crate::writer::{Group, PlacedChunk, Request, StepError};
 
@@ -134,14 +136,14 @@ impl IncomingMessage {
         };
 
         encryptor.encrypt_prepended(&mut delivery)?;
-        let head = Head {
+        let mut head = Head {
             attempt,
             size,
             hash: encryptor.stored_hash(hash),
             chunks: octets(placed.len()),
             delivery,
         };
-        let mut fields = head.encode();
+        let mut fields = encode_head(&shared, &mut head)?;
         let body = if placed.is_empty() {
             let codec = shared.usable_codec(COMMIT).await?;
             let piece = encryptor.encrypt(compress_piece(plain.into(), codec))?;
@@ -194,6 +196,45 @@ impl LargeMessage {
     }
 }
 
+/// Encodes a head from which a salvage can recognize the account of each owner. Takes the owners
+/// out of `head` whose folders are unknown.
+fn encode_head(shared: &Shared, head: &mut Head) -> StoreResult<Vec<u8>> {
+    let owners = &mut head.delivery.owners;
+    let is_recognizable = |owner: &Owner| owner.folder.is_inbox() && owner.recipient.is_some();
+    if owners.iter().all(is_recognizable) {
+        return Ok(head.encode());
+    }
+
+    let snapshot = shared.snapshot(COMMIT)?;
+    let mut by_account = Vec::new();
+    let mut profile = None;
+    for owner in std::mem::take(owners) {
+        let account = account_of_folder(&*snapshot, owner.folder);
+        let Some(account) = account.map_err(|error| unreadable(COMMIT, error))? else {
+            continue;
+        };
+        if owner.recipient.is_none() {
+            let row = snapshot.row(&account_key(Space::Profile, account));
+            profile = row.map_err(|error| unreadable(COMMIT, error))?;
+        }
+        by_account.push(Owner {
+            folder: account.inbox(),
+            ..owner.clone()
+        });
+        owners.push(owner);
+    }
+
+    let mut stored = head.clone();
+    stored.delivery.owners = by_account;
+
+    // Only the queue needs the sender, so this field can name an account that is no recipient.
+    let profile = profile.and_then(|row| Profile::decode(&row).ok());
+    if let Some(profile) = profile.filter(|_| stored.delivery.remote.is_none()) {
+        stored.delivery.reverse_path = ReversePath::Mailbox(profile.address);
+    }
+    Ok(stored.encode())
+}
+
 /// The step that accepts a message: gives it its place, lists it for those of its owners that
 /// exist, and queues it for other servers.
 fn list(
@@ -209,10 +250,7 @@ fn list(
     }
     for owner in head.delivery.owners {
         let folder = owner.folder;
-        let exists = group
-            .batch
-            .get(&account_key(Space::Profile, folder.account_of_inbox()))?;
-        if exists.is_none() || owners.contains(&MessageOwner::Folder(folder)) {
+        if !folder_exists(&group.batch, folder)? || owners.contains(&MessageOwner::Folder(folder)) {
             continue;
         }
         let row = MaildropRow {
@@ -226,6 +264,7 @@ fn list(
             imported_uidl: owner.uidl,
             uid: None,
             attributes: owner.attributes,
+            body: None,
         };
         group.add_listed(folder, id, &row);
         owners.push(MessageOwner::Folder(folder));

@@ -8,13 +8,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cassmail_mail::FolderKey;
+use cassmail_mail::{AccountId, FolderKey};
 use cassmail_store::{StoreFuture, StoreResult, Usage};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::Embedded;
+use crate::folders::ownership::folders_of;
+use crate::format::Format;
 use crate::maildrops::{Coverage, LIST, Listing, MAX_DIRECTLY_LISTED};
-use crate::shared::{Shared, engine};
+use crate::shared::{Shared, engine, unreadable};
 use crate::writer::ListingChange;
 
 /// The usage of the mailboxes that were asked for since the store was opened.
@@ -152,9 +154,22 @@ impl Drop for RunningCount<'_> {
 }
 
 impl Embedded {
-    /// The usage of a mail folder, with the promise of
-    /// [`Usages::exact_usage`](cassmail_store::Usages::exact_usage).
-    pub(crate) fn usage_of(&self, folder: FolderKey) -> StoreFuture<'_, Usage> {
+    /// Implements [`Usages::exact_usage`](cassmail_store::Usages::exact_usage).
+    pub(crate) async fn usage_of_all_folders(&self, account: AccountId) -> StoreResult<Usage> {
+        let mut usage = self.usage_of(account.inbox()).await?;
+        if self.shared.format_file.lacks(Format::IMAP) {
+            return Ok(usage);
+        }
+
+        let folders = folders_of(&*self.shared.snapshot(LIST)?, account, usize::MAX);
+        for folder in folders.map_err(|error| unreadable(LIST, error))? {
+            usage = usage.plus(self.usage_of(folder).await?);
+            tokio::task::consume_budget().await;
+        }
+        Ok(usage)
+    }
+
+    fn usage_of(&self, folder: FolderKey) -> StoreFuture<'_, Usage> {
         Box::pin(async move {
             drop(self.shared.snapshot(LIST)?);
             if let Some(usage) = self.shared.usage_table.get(folder) {
@@ -189,7 +204,7 @@ fn count(shared: &Shared, folder: FolderKey, max_entries: usize) -> StoreResult<
 mod tests {
     use std::collections::BTreeSet;
 
-    use cassmail_mail::{AccountId, MaildropEntry, MessageId};
+    use cassmail_mail::{MaildropEntry, MessageId};
 
     use super::*;
 

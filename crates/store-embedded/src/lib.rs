@@ -85,7 +85,9 @@ pub use error::OpenError;
 pub use folder::is_open;
 pub use known_backups::KnownBackup;
 pub use options::{Codec, Options, Pace};
-pub use salvage::{SalvageReport, salvage};
+pub use salvage::{
+    SALVAGED_FOLDER, SalvageDestination, SalvageReport, may_have_mail_folders, salvage,
+};
 pub use segment::Damage;
 
 /// The name of this crate's log events, as in the event catalogue.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | size, imported UIDL, recipient | always |
 //! | size of the surrogate | if there is one; zero if there is none and more fields follow |
-//! | presence bits, UID or zero, system flags, keywords, date | from format 6 on, if needed |
+//! | presence bits, body, UID or zero, system flags, keywords, date, origin | from format 6 on |
 
 use cassmail_mail::{
     Address, Attributes, Flags, InternalDate, MaildropEntry, MessageId, SurrogateSize, Uid, Uidl,
@@ -16,8 +16,10 @@ use crate::segment::{optional, parse_optional};
 /// The presence bit that says that the size of the surrogate is one.
 const HAS_SURROGATE: u8 = 1;
 
-/// The presence bit that says that the row ends with a date.
+/// The presence bits of the optional fields.
 const HAS_DATE: u8 = 2;
+const HAS_ORIGIN: u8 = 4;
+const HAS_BODY: u8 = 8;
 
 /// A message, as one owner lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +33,8 @@ pub(crate) struct MaildropRow {
     /// None until an IMAP session finds the message.
     pub(crate) uid: Option<Uid>,
     pub(crate) attributes: Attributes,
+    /// The ID of the body if the message is a copy, and shares that of its original.
+    pub(crate) body: Option<MessageId>,
 }
 
 impl MaildropRow {
@@ -52,20 +56,29 @@ impl MaildropRow {
 
     /// Whether the row needs format 6.
     pub(crate) fn has_imap_fields(&self) -> bool {
-        self.uid.is_some() || self.attributes != Attributes::of_new_mail()
+        self.uid.is_some() || self.body.is_some() || self.attributes != Attributes::of_new_mail()
     }
 
     fn encode_imap_fields(&self, value: &mut Vec<u8>) {
-        let Attributes { flags, date } = &self.attributes;
-        let presence = self.surrogate_size.map_or(0, |_| HAS_SURROGATE);
-        value.push(presence | date.map_or(0, |_| HAS_DATE));
+        let Attributes {
+            flags,
+            date,
+            origin,
+        } = &self.attributes;
+        let presence = self.surrogate_size.map_or(0, |_| HAS_SURROGATE)
+            | date.map_or(0, |_| HAS_DATE)
+            | origin.map_or(0, |_| HAS_ORIGIN)
+            | self.body.map_or(0, |_| HAS_BODY);
+        value.push(presence);
 
+        value.extend(self.body.into_iter().flat_map(MessageId::to_key));
         put_varint(value, self.uid.map_or(0, Uid::get).into());
         value.push(flags.system_bits());
         put_text(value, flags.keyword_text());
         if let Some(date) = date {
             value.extend_from_slice(&date.seconds.to_be_bytes());
         }
+        value.extend(origin.iter().copied().flat_map(MessageId::to_key));
     }
 
     pub(crate) fn decode(value: &[u8]) -> Option<Self> {
@@ -77,12 +90,16 @@ impl MaildropRow {
             surrogate_size: take_surrogate_size(&mut decoder)?,
             uid: None,
             attributes: Attributes::of_new_mail(),
+            body: None,
         };
         if decoder.is_empty() {
             return Some(row);
         }
 
         let presence = decoder.u8()?;
+        if presence & HAS_BODY != 0 {
+            row.body = Some(MessageId::from_key(decoder.array()?));
+        }
         row.uid = match decoder.varint()? {
             0 => None,
             number => Some(Uid::new(number.try_into().ok()?)?),
@@ -92,7 +109,23 @@ impl MaildropRow {
             let seconds = decoder.u64()?.cast_signed();
             row.attributes.date = Some(InternalDate { seconds });
         }
+        if presence & HAS_ORIGIN != 0 {
+            row.attributes.origin = Some(MessageId::from_key(decoder.array()?));
+        }
         Some(row)
+    }
+
+    /// Reads only the ID of the body that the row of this message owns.
+    pub(crate) fn decode_body(id: MessageId, value: &[u8]) -> MessageId {
+        let shared_body = |mut decoder: Decoder<'_>| {
+            let _size = decoder.varint()?;
+            let _imported_uidl = decoder.text()?;
+            let _recipient = decoder.text()?;
+            let _surrogate_size = decoder.varint()?;
+            decoder.u8().filter(|presence| presence & HAS_BODY != 0)?;
+            decoder.array().map(MessageId::from_key)
+        };
+        shared_body(Decoder(value)).unwrap_or(id)
     }
 
     /// The message as a listing shows it.
@@ -144,8 +177,8 @@ mod tests {
     #[test]
     fn rows_are_decoded_as_they_were_encoded_with_any_of_their_optional_fields() {
         let id = MessageId::from_key([1; 16]);
-        for fields in 0..128_u8 {
-            let has = |bit: u8| fields & (1 << bit) != 0;
+        for fields in 0..512_u16 {
+            let has = |bit: u16| fields & (1 << bit) != 0;
             let row = MaildropRow {
                 size: 10_040,
                 surrogate_size: has(0).then(|| SurrogateSize::new(if has(1) { 9_000 } else { 0 })),
@@ -156,11 +189,14 @@ mod tests {
                     flags: Flags::from_names(["\\Seen", "Work"].into_iter().filter(|_| has(5)))
                         .unwrap(),
                     date: has(6).then_some(InternalDate { seconds: -5 }),
+                    origin: has(7).then_some(MessageId::from_key([2; 16])),
                 },
+                body: has(8).then_some(MessageId::from_key([3; 16])),
             };
 
             let value = row.encode();
             assert_eq!(MaildropRow::decode_entry(id, &value), Some(row.entry(id)));
+            assert_eq!(MaildropRow::decode_body(id, &value), row.body.unwrap_or(id));
             assert_eq!(MaildropRow::decode(&value), Some(row));
         }
     }

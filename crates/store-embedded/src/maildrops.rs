@@ -2,20 +2,22 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed};
+use cassmail_mail::{AccountId, FolderKey, MaildropEntry, MessageId, Removed};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
-    BodyReader, ErrorKind, Maildrops, MessageWriter, Reason, StoreError, StoreFuture, StoreResult,
-    Timeout,
+    BodyReader, ErrorKind, InboxListing, MailboxView, Maildrops, MessageWriter, Reason, StoreError,
+    StoreFuture, StoreResult, Timeout,
 };
 
 use crate::Embedded;
 use crate::delivery::IncomingMessage;
+use crate::folders::ownership::folder_exists;
+use crate::format::Format;
 use crate::index::{Snapshot, Space, go_on_while};
 use crate::listing_cache::Lookup;
 use crate::maildrop_row::MaildropRow;
 use crate::reading;
-use crate::rows::{account_key, listed_id};
+use crate::rows::listed_id;
 use crate::shared::{Verb, damaged_row, engine, unreadable};
 use crate::writer::Group;
 
@@ -70,6 +72,15 @@ impl Maildrops for Embedded {
         })
     }
 
+    fn list_inbox(&self, account: AccountId, _view: MailboxView) -> StoreFuture<'_, InboxListing> {
+        Box::pin(async move {
+            Ok(InboxListing {
+                entries: self.list(account.inbox()).await?,
+                may_have_folders: !self.shared.format_file.lacks(Format::IMAP),
+            })
+        })
+    }
+
     fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
         Box::pin(reading::open(&self.shared, folder, id))
     }
@@ -96,8 +107,7 @@ impl Embedded {
             let (octets, portion) = (size_of_val(portion), portion.to_vec());
             let step = move |group: &mut Group<'_>| {
                 // The cleaner may just have passed the trash of a removed account.
-                let profile = account_key(Space::Profile, folder.account_of_inbox());
-                if trash.is_some() && group.batch.get(&profile)?.is_none() {
+                if trash.is_some() && !folder_exists(&group.batch, folder)? {
                     return Ok(());
                 }
                 group.prefetch_listed(folder, &portion)?;
@@ -138,14 +148,12 @@ pub(crate) struct Listing {
 }
 
 impl Listing {
-    /// Begins a listing; none if the account does not exist.
+    /// Begins a listing; none if the folder does not exist.
     pub(crate) fn begin(
         snapshot: Arc<dyn Snapshot>,
         folder: FolderKey,
     ) -> StoreResult<Option<Self>> {
-        let (space, key) = account_key(Space::Profile, folder.account_of_inbox());
-        let exists = snapshot.get(space, &key);
-        let exists = exists.map_err(|error| unreadable(LIST, error))?.is_some();
+        let exists = folder_exists(&*snapshot, folder).map_err(|error| unreadable(LIST, error))?;
         Ok(exists.then(|| Self {
             snapshot,
             folder,

@@ -10,9 +10,10 @@ use std::sync::Arc;
 use cassmail_mail::{FolderKey, MessageId};
 use parking_lot::Mutex;
 
-use crate::index::{Snapshot, Space, go_on_while};
+use crate::folders::ownership::folder_exists;
+use crate::index::{Snapshot, go_on_while};
 use crate::maildrop_row::MaildropRow;
-use crate::rows::{account_key, listed_id, maildrop_key};
+use crate::rows::{listed_id, maildrop_key};
 use crate::writer::ListingChange;
 
 /// Maximum number of mailboxes with rows in memory: each opening of a message searches them.
@@ -104,10 +105,11 @@ impl ReadAhead {
     }
 }
 
-/// The rows of a folder from this message on; none if its account does not exist, or on an error.
+/// The rows of a folder from this message on; none if it does not exist, or on an error.
 fn scan(snapshot: &dyn Snapshot, folder: FolderKey, first: MessageId) -> Option<Rows> {
-    let (space, profile) = account_key(Space::Profile, folder.account_of_inbox());
-    snapshot.get(space, &profile).ok()??;
+    folder_exists(snapshot, folder)
+        .ok()
+        .filter(|&exists| exists)?;
 
     let prefix = folder.to_key();
     let before = u128::from_be_bytes(first.to_key()).checked_sub(1)?;

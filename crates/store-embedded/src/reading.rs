@@ -11,10 +11,11 @@ use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFutu
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::disk::SegmentFile;
-use crate::index::{RowKey, Snapshot, Space};
+use crate::folders::ownership::folder_exists;
+use crate::index::{RowKey, Snapshot};
 use crate::maildrop_row::MaildropRow;
 use crate::queue::{QueuedMessage, queued_key};
-use crate::rows::{MessageRow, account_key, decode_trashed, maildrop_key, message_key, trash_key};
+use crate::rows::{MessageRow, decode_trashed, maildrop_key, message_key, trash_key};
 use crate::segment::{
     Chunk, Damage, Extent, Head, Kind, ReadError, StoreId, decode_piece, read_cached_record,
     read_record,
@@ -30,10 +31,13 @@ pub(crate) async fn open(
     folder: FolderKey,
     id: MessageId,
 ) -> StoreResult<Box<dyn BodyReader>> {
-    let find = |snapshot: &dyn Snapshot| find_listed(snapshot, folder, id);
+    let find = |snapshot: &dyn Snapshot| {
+        let row = find_listed(snapshot, folder, id)?;
+        Ok((row.body.unwrap_or(id), row))
+    };
     let (listed, stored) = match open_read_ahead(shared, folder, id).await {
         Some(opened) => opened,
-        None => open_stored(shared, id, find).await?,
+        None => open_stored(shared, find).await?,
     };
     let delivered = DeliveredBody::new(stored, listed.recipient.as_ref());
     Ok(Box::new(delivered))
@@ -48,7 +52,8 @@ async fn open_read_ahead(
 ) -> Option<(MaildropRow, Box<dyn BodyReader>)> {
     let snapshot = || shared.snapshot(OPEN).ok();
     let listed = shared.read_ahead.row(folder, id, snapshot)?;
-    let ((), stored) = open_stored(shared, id, |_| Ok(())).await.ok()?;
+    let body = listed.body.unwrap_or(id);
+    let ((), stored) = open_stored(shared, |_| Ok((body, ()))).await.ok()?;
     Some((listed, stored))
 }
 
@@ -60,9 +65,10 @@ pub(crate) async fn open_trashed(
 ) -> StoreResult<Box<dyn BodyReader>> {
     let find = |snapshot: &dyn Snapshot| {
         let row = get(snapshot, trash_key(folder, id))?.ok_or_else(missing)?;
-        decode_trashed(&row).ok_or_else(|| damaged_row(OPEN))
+        let (_, row) = decode_trashed(&row).ok_or_else(|| damaged_row(OPEN))?;
+        Ok((row.body.unwrap_or(id), row))
     };
-    let ((_, row), stored) = open_stored(shared, id, find).await?;
+    let (row, stored) = open_stored(shared, find).await?;
     Ok(Box::new(DeliveredBody::new(stored, row.recipient.as_ref())))
 }
 
@@ -71,28 +77,27 @@ pub(crate) async fn open_queued(
     shared: &Arc<Shared>,
     id: MessageId,
 ) -> StoreResult<Box<dyn BodyReader>> {
-    let find = |snapshot: &dyn Snapshot| find_queued(snapshot, id);
-    let (queued, stored) = open_stored(shared, id, find).await?;
+    let find = |snapshot: &dyn Snapshot| Ok((id, find_queued(snapshot, id)?));
+    let (queued, stored) = open_stored(shared, find).await?;
     let prepended = decrypt_value(&shared.keyring, id, &queued.prepended)
         .map_err(|error| error.into_store_error(OPEN))?;
     let sent = QueuedBody::new(stored, queued.skipped, prepended);
     Ok(Box::new(sent))
 }
 
-/// Opens a body as it was stored, if `find` finds the row of its owner, which is returned, too.
+/// Opens a body as it was stored, if `find` finds its ID in the row of an owner, which is returned.
 ///
 /// Finds the records and opens their files now: the cleaner may move the message and remove the
 /// files later. If a file was removed before it could be opened, the rows point elsewhere by then.
 async fn open_stored<T>(
     shared: &Arc<Shared>,
-    id: MessageId,
-    find: impl Fn(&dyn Snapshot) -> StoreResult<T>,
+    find: impl Fn(&dyn Snapshot) -> StoreResult<(MessageId, T)>,
 ) -> StoreResult<(T, Box<dyn BodyReader>)> {
     const MAX_ATTEMPTS: usize = 4;
     let mut tries = 0;
     loop {
         let snapshot = shared.snapshot(OPEN)?;
-        let owned = find(&*snapshot)?;
+        let (id, owned) = find(&*snapshot)?;
         let message = get(&*snapshot, message_key(id))?.ok_or_else(|| damaged_row(OPEN))?;
         let message = MessageRow::decode(&message).ok_or_else(|| damaged_row(OPEN))?;
         tries += 1;
@@ -135,11 +140,9 @@ fn find_listed(
     folder: FolderKey,
     id: MessageId,
 ) -> StoreResult<MaildropRow> {
-    get(
-        snapshot,
-        account_key(Space::Profile, folder.account_of_inbox()),
-    )?
-    .ok_or_else(missing)?;
+    if !folder_exists(snapshot, folder).map_err(|error| unreadable(OPEN, error))? {
+        return Err(missing());
+    }
     let listed = get(snapshot, maildrop_key(folder, id))?.ok_or_else(missing)?;
     MaildropRow::decode(&listed).ok_or_else(|| damaged_row(OPEN))
 }

@@ -28,8 +28,8 @@ use crate::disk::{Disk, SegmentNumber};
 use crate::index::{Index, Snapshot, Space};
 use crate::queue;
 use crate::rows::{
-    AddedMessage, MessageOwner, decode_added, decode_number, maildrop_key, message_key, meta,
-    meta_key, segment_key, trash_key,
+    AddedMessage, MessageOwner, MessageRow, decode_added, decode_number, maildrop_key, message_key,
+    meta, meta_key, owned_body, segment_key, trash_key,
 };
 use crate::segment::{Extent, PREAMBLE_SIZE, Position, ReadError, Record, StoreId, read_record};
 use crate::writer::{Bodies, FatalError, Group, StepError};
@@ -208,7 +208,7 @@ fn rescue(
                     ?error,
                     "last message incomplete, dropped; it may have been acknowledged"
                 );
-                return drop_message(group, message, &before.extents);
+                return drop_message(group, message, &before);
             }
             Err(RewriteError::Refused(error)) => return Err(error),
         }
@@ -264,23 +264,50 @@ fn rewrite(group: &mut Group<'_>, disk: &dyn Disk, at: Extent) -> Result<Extent,
 fn drop_message(
     group: &mut Group<'_>,
     message: &AddedMessage,
-    extents: &[Extent],
+    row: &MessageRow,
 ) -> Result<(), StepError> {
+    let mut other_owners = row.owners;
     for &owner in &message.owners {
-        match owner {
-            MessageOwner::Folder(folder) => {
-                group.batch.remove(maildrop_key(folder, message.id));
-                // Older programs do not know this space, so nothing is written to it without need.
-                let trashed = trash_key(folder, message.id);
-                if group.batch.get(&trashed)?.is_some() {
-                    group.batch.remove(trashed);
-                }
+        let keys = match owner {
+            MessageOwner::Folder(folder) => vec![
+                maildrop_key(folder, message.id),
+                trash_key(folder, message.id),
+            ],
+            MessageOwner::Queue => vec![queue::queued_key(message.id)],
+        };
+        for key in keys {
+            // Older programs do not know the trash, so nothing is written to it without need.
+            if group.batch.get(&key)?.is_none() {
+                continue;
             }
-            MessageOwner::Queue => queue::forget(group, message.id)?,
+            other_owners = other_owners.saturating_sub(1);
+            match owner {
+                MessageOwner::Folder(_) => group.batch.remove(key),
+                MessageOwner::Queue => queue::forget(group, message.id)?,
+            }
         }
     }
+
+    if other_owners > 0 {
+        drop_copies(group, message.id)?;
+    }
     group.batch.remove(message_key(message.id));
-    group.subtract_live(extents)
+    group.subtract_live(&row.extents)
+}
+
+/// Removes the rows of copies that share a lost body. That reads all rows, but only a message that
+/// was acknowledged can have copies, so the disk has lost what it had confirmed.
+fn drop_copies(group: &mut Group<'_>, body: MessageId) -> Result<(), StepError> {
+    let base = Arc::clone(group.batch.base());
+    for space in [Space::Maildrop, Space::Trash] {
+        base.scan(space, &[], None, &mut |key, value| {
+            if owned_body(space, key, value) == Some(body) {
+                group.batch.remove((space, key.to_vec()));
+            }
+            ControlFlow::Continue(())
+        })?;
+    }
+    Ok(())
 }
 
 /// Truncates a segment at `end` if it is longer.

@@ -5,7 +5,8 @@
 //! | meta | a name of [`meta`] | a position, an id, a number; behind `note.`: a small record; |
 //! |      |                    | behind `used.` and an account: how full its maildrop is; |
 //! |      |                    | behind `uid-next.` and a folder: its next UID; |
-//! |      |                    | behind `uid-validity.` and a folder: epoch and UIDVALIDITY |
+//! |      |                    | behind `uid-validity.` and a folder: epoch and UIDVALIDITY; |
+//! |      |                    | behind `folder.` and `folders.`: see `folders/ownership.rs` |
 //! | maildrop | folder, message | sizes, recipient, UID and flags: see `maildrop_row.rs` |
 //! | message | message | how many owners are left, size, hash, where it is |
 //! | unproven | where the bodies of a group end | the messages that it added, and whose they are |
@@ -51,6 +52,10 @@ pub(crate) mod meta {
     pub(crate) const UID_NEXT: &[u8] = b"uid-next.";
     /// The prefix of the UIDVALIDITY that a copy has chosen, followed by the folder.
     pub(crate) const UID_VALIDITY: &[u8] = b"uid-validity.";
+    /// The prefix of the accounts of folders, followed by the folder.
+    pub(crate) const FOLDER_ACCOUNT: &[u8] = b"folder.";
+    /// The prefix of the folders of accounts, followed by the account and the folder.
+    pub(crate) const ACCOUNT_FOLDER: &[u8] = b"folders.";
 }
 
 pub(crate) fn meta_key(name: &[u8]) -> RowKey {
@@ -174,6 +179,19 @@ pub(crate) fn decode_trashed(value: &[u8]) -> Option<(TrashTimes, MaildropRow)> 
     ))
 }
 
+/// The body that a row of the spaces maildrop or trash owns; none for other rows.
+pub(crate) fn owned_body(space: Space, key: &[u8], value: &[u8]) -> Option<MessageId> {
+    match space {
+        Space::Maildrop => Some(MaildropRow::decode_body(listed_id(key)?, value)),
+        Space::Trash => {
+            let mut decoder = Decoder(value);
+            let row = TrashTimes::decode(&mut decoder).map_or(&[][..], |_| decoder.0);
+            Some(MaildropRow::decode_body(trashed_id(key)?, row))
+        }
+        _ => None,
+    }
+}
+
 impl Position {
     /// Sixteen bytes that sort as positions do.
     pub(crate) fn encode(self) -> [u8; 16] {
@@ -204,7 +222,7 @@ pub(crate) enum MessageOwner {
 }
 
 impl MessageOwner {
-    /// The key of the queue. No mail folder has it, since theirs are UUIDs of version 8.
+    /// The key of the queue. No mail folder has it, since theirs are UUIDs of version 4 or 8.
     const QUEUE: [u8; 16] = [0xff; 16];
 
     fn to_key(self) -> [u8; 16] {

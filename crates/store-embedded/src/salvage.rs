@@ -2,10 +2,11 @@
 //!
 //! All messages that were not cleaned away are listed again, including removed ones. Passwords are
 //! lost: accounts that can be recognized are created again without one, in their old generation, so
-//! that they keep their mail; an account is recognized if one of its messages names its address as
-//! the recipient. Mail of other accounts is kept until an account with the same address is created.
+//! that they keep their mail; an account is recognized if one of its messages names its address in
+//! the envelope. Mail of other accounts is kept until an account with the same address is created.
 //!
-//! Flags, UIDs and the dates of uploads are lost, so all folders get a new UIDVALIDITY.
+//! Folders, flags, UIDs and the dates of uploads are lost: the segments know only the account of a
+//! message. So all of its mail goes into one folder, which has a new UIDVALIDITY.
 //!
 //! An account that was renamed is recognized by its first address, and gets that again. If a later
 //! account has it, the account gets the address that its newest message names.
@@ -22,9 +23,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Address, LocalPart, MessageId, Owner, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, FolderKey, FolderName, LocalPart, MessageId, Owner, ReversePath,
+    StandardFolder, UnixTime,
+};
 use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile};
 use cassmail_store::encryption::{CurrentKey, KeyId, UsedKey};
+use cassmail_store::folders::{FolderEntry, SUBSCRIBED};
 use cassmail_store::queue::QueueEntry;
 use cassmail_store::sets::ItemSet;
 use cassmail_store::{ListedKind, Record as _, delivered_size, delivered_surrogate_size};
@@ -33,6 +38,7 @@ use crate::OpenError;
 use crate::decode::octets;
 use crate::disk::{Disk, FolderDisk, SegmentFile, SegmentNumber};
 use crate::folder::Folder;
+use crate::folders::ownership::ownership_rows;
 use crate::format::Format;
 use crate::index::{FjallIndex, Index, RowChange, Space};
 use crate::item_sets::item_key;
@@ -71,11 +77,30 @@ pub struct SalvageReport {
     pub old_index: Option<PathBuf>,
 }
 
+/// The folder into which a salvage puts the mail of each account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SalvageDestination {
+    /// The INBOX. A POP3 client that deletes what it fetches would empty an archive from there.
+    Inbox,
+    /// A new folder with the name [`SALVAGED_FOLDER`], which only IMAP shows.
+    Folder,
+}
+
+/// The name of the folder of [`SalvageDestination::Folder`].
+pub const SALVAGED_FOLDER: &str = "Salvaged";
+
 /// Generations that are tried to recognize an account.
 const MAX_GENERATIONS: u64 = 64;
 
 /// Changes that go into one batch.
 const MAX_CHANGES_PER_BATCH: usize = 4096;
+
+/// Whether the store in `folder` has served IMAP, so that its mail may be filed; none if the file
+/// that says so is lost.
+pub fn may_have_mail_folders(folder: &Path) -> Option<bool> {
+    let (_, format) = Folder::new(folder).read_format().ok()??;
+    Some(format >= Format::IMAP)
+}
 
 /// Builds a new index for the store in `folder`; the old one, if any is left, is kept next to it
 /// under another name. Blocks until all bodies are read. Loses everything that only the index has,
@@ -84,7 +109,7 @@ const MAX_CHANGES_PER_BATCH: usize = 4096;
 /// # Errors
 /// The folder cannot be read, another process has it open, or there is nothing to salvage. Then it
 /// can be repeated.
-pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
+pub fn salvage(folder: &Path, destination: SalvageDestination) -> Result<SalvageReport, OpenError> {
     let folder = Folder::new(folder);
     let _lock = folder.lock()?;
     let disk = FolderDisk::new(folder.bodies());
@@ -104,6 +129,10 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         }
         Err(error) => return Err(error),
     };
+    let (format, salvaged_name) = match destination {
+        SalvageDestination::Inbox => (format, None),
+        SalvageDestination::Folder => (format.with(Format::IMAP), SALVAGED_FOLDER.parse().ok()),
+    };
     let old_index = put_aside(&folder)?;
     let index = FjallIndex::open(&folder.index(), 8 * 1024 * 1024)
         .map_err(OpenError::other("create a new index"))?;
@@ -111,6 +140,7 @@ pub fn salvage(folder: &Path) -> Result<SalvageReport, OpenError> {
         disk: &disk,
         store,
         index: &index,
+        salvaged_name,
         batch: Vec::new(),
         chunks: BTreeMap::new(),
         live: BTreeMap::new(),
@@ -182,6 +212,8 @@ struct Salvage<'a> {
     disk: &'a dyn Disk,
     store: StoreId,
     index: &'a dyn Index,
+    /// The name of the folder that gets the mail; none for the INBOX.
+    salvaged_name: Option<FolderName>,
     batch: Vec<RowChange>,
     /// The place of each chunk, by message, attempt and number.
     chunks: BTreeMap<(MessageId, u64, u64), Extent>,
@@ -203,7 +235,6 @@ struct FoundAccount {
 }
 
 impl FoundAccount {
-    /// The id of an account is a hash of its address and generation, so a right guess is certain.
     fn note(&mut self, account: AccountId, id: MessageId, recipient: Option<&Address>) {
         self.oldest = Some(self.oldest.map_or(id, |oldest| oldest.min(id)));
         let Some(recipient) = recipient else {
@@ -212,8 +243,13 @@ impl FoundAccount {
         if self.newest.as_ref().is_none_or(|(newest, _)| *newest < id) {
             self.newest = Some((id, recipient.clone()));
         }
+        self.guess(account, recipient);
+    }
+
+    /// The id of an account is a hash of its address and generation, so a right guess is certain.
+    fn guess(&mut self, account: AccountId, address: &Address) {
         if self.first.is_none() {
-            self.first = spellings(recipient).into_iter().find_map(|address| {
+            self.first = spellings(address).into_iter().find_map(|address| {
                 let mut generations = 1..=MAX_GENERATIONS;
                 let right = generations.find(|&n| AccountId::of(&address, n) == account)?;
                 Some((address, right))
@@ -342,6 +378,7 @@ impl<'a> Salvage<'a> {
         for (key, value) in queue_rows(&head.delivery, &entries) {
             self.put(key, value);
         }
+        let reverse_path = head.delivery.reverse_path;
         // Of several entries for a mail folder, the first one was used for the delivery.
         let mut owners: Vec<Owner> = Vec::new();
         for owner in head.delivery.owners {
@@ -357,9 +394,13 @@ impl<'a> Salvage<'a> {
         };
         self.put(message_key(id), row.encode());
         for owner in owners {
-            let account = owner.folder.account_of_inbox();
+            let account = AccountId::from_key(owner.folder.to_key());
+            let folder = self.destination_of(account);
             let found = self.accounts.entry(account).or_default();
             found.note(account, id, owner.recipient.as_ref());
+            if let (None, ReversePath::Mailbox(own)) = (&owner.recipient, &reverse_path) {
+                found.guess(account, own);
+            }
             let listed = MaildropRow {
                 size: delivered_size(head.size, owner.recipient.as_ref()),
                 surrogate_size: delivered_surrogate_size(
@@ -368,13 +409,34 @@ impl<'a> Salvage<'a> {
                     owner.recipient.as_ref(),
                 ),
                 recipient: owner.recipient,
-                imported_uidl: owner.uidl,
+                imported_uidl: owner.uidl.filter(|_| folder.is_inbox()),
                 uid: None,
                 attributes: owner.attributes,
+                body: None,
             };
-            self.put(maildrop_key(owner.folder, id), listed.encode());
+            self.put(maildrop_key(folder, id), listed.encode());
         }
         self.write_when(MAX_CHANGES_PER_BATCH)
+    }
+
+    /// The folder that gets the mail of an account. The first message creates it.
+    fn destination_of(&mut self, account: AccountId) -> FolderKey {
+        let Some(name) = self.salvaged_name.clone() else {
+            return account.inbox();
+        };
+        let folder = FolderKey::new(account, StandardFolder::FIRST_OTHER_SERIAL, &name);
+        if self.accounts.contains_key(&account) {
+            return folder;
+        }
+
+        let subscription = item_key(&ItemSet::Subscriptions(account), name.as_str());
+        self.put(subscription, SUBSCRIBED.to_vec());
+        let entry = item_key(&ItemSet::MailFolders(account), &folder.to_string());
+        self.put(entry, FolderEntry::named(name).encode());
+        for (key, value) in ownership_rows(account, folder) {
+            self.put(key, value);
+        }
+        folder
     }
 
     /// The head and the chunks of the same attempt; none if a chunk is missing.
@@ -423,6 +485,11 @@ impl<'a> Salvage<'a> {
                     Some(next) => match found.renamed_to(next) {
                         Some(other) if !of_address.contains_key(&other) => {
                             self.create_account(id, other, 1);
+                        }
+                        // Only deliveries show when an account had which address, so this one may
+                        // have been renamed. Its mail is kept.
+                        _ if found.newest.is_none() || next.newest.is_none() => {
+                            self.report.unknown_accounts += 1;
                         }
                         // The account was removed.
                         _ => self.put(account_key(Space::Leaving, id), Vec::new()),

@@ -14,7 +14,7 @@ const QUEUED_CHANGE_SIZE: usize = 256;
 
 impl Usages for Embedded {
     fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
-        Some(self.usage_of(account.inbox()))
+        Some(Box::pin(self.usage_of_all_folders(account)))
     }
 
     fn usage(&self, account: AccountId) -> StoreFuture<'_, Option<MailboxCount>> {

@@ -60,8 +60,10 @@ pub use traits::features::Feature;
 pub use traits::health::{Health, Store};
 pub use traits::item_sets::{ItemSets, Items, ReadScope, apply_item_changes, item_changes};
 pub use traits::lookup::{AccountLookup, AddressLookup, MailboxView};
-pub use traits::maildrops::{BodyReader, ListingPin, Maildrops, MessageWriter, Timeout};
+pub use traits::maildrops::{
+    BodyReader, InboxListing, ListingPin, Maildrops, MessageWriter, Timeout,
+};
 pub use traits::seen::{Seen, SeenKey};
 pub use traits::small_records::{ListedKind, Record, RecordKind, RecordRows, Records};
 pub use traits::usage_records::{RecordedCount, UsageRecords};
-pub use traits::usages::{MailboxCount, Usage, Usages};
+pub use traits::usages::{MailboxCount, Usage, Usages, count_usage};

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, Uid, UnixTime};
+use cassmail_mail::{
+    AccountId, Attributes, FlagChange, FolderKey, FolderView, MessageId, Uid, UnixTime,
+};
 use cassmail_store::folders::{
-    AccountHints, AdoptedUids, ChosenValidity, MailFolders, OpenFolder, RemovalNotices,
+    AccountHints, AdoptedUids, ChosenValidity, MailFolders, OpenFolder, RemovalNotices, RowCopies,
     SummaryCache, UidEpoch, UidList, UidLists,
 };
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreFuture, Timeout};
@@ -35,6 +37,17 @@ impl MailFolders for FaultyStore {
 
     fn has_served_imap(&self) -> StoreFuture<'_, bool> {
         self.on_folders(Verb::HasServedImap, MailFolders::has_served_imap)
+    }
+
+    fn create_folder(&self, account: AccountId, folder: FolderKey) -> StoreFuture<'_, ()> {
+        self.on_folders(Verb::CreateFolder, |folders| {
+            folders.create_folder(account, folder)
+        })
+    }
+
+    fn copy_rows(&self, copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
+        let copy = self.inner.folders()?.copy_rows(copies)?;
+        Some(self.run(Verb::CopyRows, copy))
     }
 
     fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>> {
@@ -89,6 +102,10 @@ impl UidLists for FaultyStore {
 
     fn uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList> {
         self.on_folders(Verb::UidList, |folders| folders.uid_list(folder))
+    }
+
+    fn local_uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList> {
+        self.on_folders(Verb::UidList, |folders| folders.local_uid_list(folder))
     }
 
     fn adopt_uids(&self, folder: FolderKey, adopted: AdoptedUids) -> StoreFuture<'_, ()> {

@@ -11,7 +11,7 @@ use super::{FaultyStore, Verb};
 impl ItemSets for FaultyStore {
     fn items(&self, set: ItemSet, scope: ReadScope) -> StoreFuture<'_, Items> {
         let verb = match scope {
-            ReadScope::Local => Verb::Items,
+            ReadScope::Local | ReadScope::Complete => Verb::Items,
             ReadScope::Everywhere => Verb::ItemsEverywhere,
         };
         self.run(verb, self.inner.items(set, scope))

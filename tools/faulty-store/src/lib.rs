@@ -152,6 +152,8 @@ pub enum Verb {
     OpenTrashed,
     Purge,
     BeginUids,
+    CreateFolder,
+    CopyRows,
     HasServedImap,
     /// Includes the first refresh.
     OpenFolder,
@@ -367,6 +369,8 @@ impl Verb {
             Self::BeginUids => "prepare the store for IMAP",
             Self::HasServedImap => "read the epoch of UIDs",
             Self::OpenFolder | Self::Refresh => "list the mail folder",
+            Self::CreateFolder => "create a folder",
+            Self::CopyRows => "copy messages",
             Self::ChangeFlags => "change flags",
             Self::Renumber => "renumber messages",
             Self::Attributes => "read the flags of a message",

@@ -1,9 +1,11 @@
 //! The mailboxes of a store that injects faults.
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{AccountId, Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 use cassmail_store::encryption::BodyKey;
-use cassmail_store::{BodyReader, Maildrops, MessageWriter, StoreFuture, Timeout};
+use cassmail_store::{
+    BodyReader, InboxListing, MailboxView, Maildrops, MessageWriter, StoreFuture, Timeout,
+};
 
 use super::{FaultyStore, Script, Verb};
 
@@ -21,6 +23,10 @@ impl Maildrops for FaultyStore {
 
     fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
         self.run(Verb::List, self.inner.list(folder))
+    }
+
+    fn list_inbox(&self, account: AccountId, view: MailboxView) -> StoreFuture<'_, InboxListing> {
+        self.run(Verb::List, self.inner.list_inbox(account, view))
     }
 
     fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {

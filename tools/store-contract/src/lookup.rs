@@ -39,7 +39,7 @@ pub async fn a_look_up_sees_each_change_of_an_account(fixture: Fixture) {
     }
 }
 
-/// Maildrops::list_from, Promise: that of Maildrops::list, as if it had been called with the
+/// Maildrops::list_inbox, Promise: that of Maildrops::list, as if it had been called with the
 /// look-up. A session that removes many messages moves a mailbox on in some stores.
 pub async fn a_view_lists_what_was_committed_before_its_look_up(fixture: Fixture) {
     let (store, alice) = (fixture.store(), fixture.account("alice").await);
@@ -49,8 +49,8 @@ pub async fn a_view_lists_what_was_committed_before_its_look_up(fixture: Fixture
             ids.push(fixture.deliver(alice, hello()).await);
         }
         let found = store.look_up(alice).await.expect("an answer");
-        let listed = store.list_from(alice.inbox(), found.expect("an account").view);
-        let listed = listed.await.expect("a listing").into_iter();
+        let listed = store.list_inbox(alice, found.expect("an account").view);
+        let listed = listed.await.expect("a listing").entries.into_iter();
         assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), ids);
         fixture.remove(alice, &ids).await;
     }
@@ -73,8 +73,8 @@ pub async fn a_look_up_for_a_delivery_hides_no_mail_from_a_listing(fixture: Fixt
     }
 
     let found = store.look_up_for_delivery(alice).await.expect("an answer");
-    let listed = store.list_from(alice.inbox(), found.expect("an account").view);
-    let listed = listed.await.expect("a listing").into_iter();
+    let listed = store.list_inbox(alice, found.expect("an account").view);
+    let listed = listed.await.expect("a listing").entries.into_iter();
     assert_eq!(listed.map(|entry| entry.id).collect::<Vec<_>>(), kept);
 }
 

@@ -80,7 +80,7 @@ impl Gate {
 fn has_private_parameter(definition: &Definition, request: &Parts) -> bool {
     let query = request.uri.query().unwrap_or_default();
     let mut parameters = form_urlencoded::parse(query.as_bytes());
-    parameters.any(|(name, _)| definition.private_parameter == Some(&*name))
+    parameters.any(|(name, _)| definition.private_parameters.contains(&&*name))
 }
 
 /// Answers a request to any path of the API.
@@ -344,7 +344,7 @@ fn audited(
             Recorded::Field(name) => Some(field_of_each(&body, name).to_string()),
             Recorded::Nothing => None,
         },
-        Err(_) if request.body.is_empty() => None,
+        Err(_) if request.body.is_empty() => named_folder(&request.parts),
         Err(_) => Some(format!("\"{} bytes\"", request.body.len())),
     };
     let domains = if definition.is_about_logins() {
@@ -362,6 +362,13 @@ fn audited(
         old: old.map(|old| String::from_utf8_lossy(old).into_owned()),
         new,
     }
+}
+
+/// The mail folder in the query of a request, as JSON. Its path does not tell it from the INBOX.
+fn named_folder(request: &Parts) -> Option<String> {
+    let mut parameters = form_urlencoded::parse(request.uri.query()?.as_bytes());
+    let (_, folder) = parameters.find(|(name, _)| name == "folder")?;
+    Some(serde_json::json!({ "folder": folder }).to_string())
 }
 
 /// The domains of an administrator or a token before and after a change. If these name none, or one

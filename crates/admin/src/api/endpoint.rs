@@ -45,8 +45,8 @@ pub(crate) struct Definition {
     pub(crate) changes_nothing: bool,
     /// Whether it shows mail or password hashes: the audit log then has the reader.
     pub(crate) records_reader: bool,
-    /// A parameter with which it shows mail: the audit log then has the reader.
-    pub(crate) private_parameter: Option<&'static str>,
+    /// The parameters with which it shows what is private: the audit log then has the reader.
+    pub(crate) private_parameters: &'static [&'static str],
     /// Whether its handler works by other calls, as the same login. The audit log gets those, and
     /// the call itself only if it has a phrase.
     pub(crate) makes_calls: bool,
@@ -189,7 +189,7 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
                 targets: None,
                 changes_nothing: false,
                 records_reader: false,
-                private_parameter: None,
+                private_parameters: &[],
                 makes_calls: false,
                 records_failures: false,
                 recorded: Recorded::Whole,
@@ -258,9 +258,10 @@ impl<At: PathVariables, In, Out> Endpoint<At, In, Out> {
         self
     }
 
-    /// Shows what is private if a request has this parameter; the audit log then gets the reader.
-    pub(super) const fn records_reader_with(mut self, parameter: &'static str) -> Self {
-        self.definition.private_parameter = Some(parameter);
+    /// Shows what is private if a request has one of these parameters, so the audit log gets the
+    /// reader.
+    pub(super) const fn records_reader_with(mut self, parameters: &'static [&'static str]) -> Self {
+        self.definition.private_parameters = parameters;
         self
     }
 

@@ -23,16 +23,47 @@ pub const EXPORT: Endpoint<(), Json<ExportRequest>, ExportStream> =
 #[schema(as = Export)]
 pub struct ExportRequest {
     pub addresses: Vec<String>,
+    /// Whether all folders are wanted, with flags and UIDs. By default only the INBOX is sent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub folders: bool,
 }
 
 /// A line of an export, in JSON. The mailboxes have the order of the request.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum ExportEvent {
-    /// A mailbox begins, with this number of messages.
-    Mailbox { messages: usize },
-    /// A message begins.
-    Message { id: String, uidl: String },
+    /// A mailbox begins with its INBOX, which has this number of messages.
+    Mailbox {
+        messages: usize,
+        /// Only if all folders are wanted, and IMAP clients may know UIDs.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        uids: Option<ExportedUids>,
+        /// The names to which the user has subscribed, if all folders are wanted.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        subscriptions: Vec<String>,
+        /// The folders that have mail, and are not sent.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        left_out: Vec<String>,
+    },
+    /// The last folder is complete, and another one begins, with `/` between its levels.
+    Folder {
+        name: String,
+        messages: usize,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        uids: Option<ExportedUids>,
+    },
+    /// A message begins. It has its UID, flags and date only if all folders are wanted.
+    Message {
+        id: String,
+        uidl: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        uid: Option<u32>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        flags: Vec<String>,
+        /// In seconds since 1970, if it is not the time of the ID.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        date: Option<i64>,
+    },
     /// This number of bytes of the message follows the line.
     Data { length: usize },
     /// The message is complete.
@@ -45,6 +76,14 @@ pub enum ExportEvent {
     MailboxEnd,
     /// The mailbox cannot be read now; this may be its only event.
     MailboxFailed { reason: String },
+}
+
+/// What IMAP clients know of a folder (RFC 3501 2.3.1.1).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ExportedUids {
+    pub validity: u32,
+    /// The lowest UID that a message without one may get.
+    pub next: u32,
 }
 
 /// Lines with an [`ExportEvent`], and the data of messages between them.

@@ -9,38 +9,49 @@ use cassmail_store::directory::Scope;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::quota::QuotaUsageInfo;
+use super::quota::{QuotaUsageInfo, UsageInfo};
+use super::trash::TrashSize;
 use super::{Endpoint, List, RawMessage};
 
-pub const SHOW: Endpoint<Address, (), Json<MailboxInfo>> =
+pub const SHOW: Endpoint<Address, Query<FolderQuery>, Json<MailboxInfo>> =
     Endpoint::get("/v1/mailboxes/{address}", Scope::MailRead)
         .summary("Shows number and size of the messages in a mailbox.")
-        .domain_in_path();
+        .audited("looked at a folder of {0}")
+        .domain_in_path()
+        .records_reader_with(&["folder"]);
+
+pub const LIST_FOLDERS: Endpoint<Address, (), List<FolderInfo>> =
+    Endpoint::get("/v1/mailboxes/{address}/folders", Scope::MailRead)
+        .summary("Lists the folders of a mailbox with their sizes.")
+        .audited("listed the folders of {0}")
+        .domain_in_path()
+        .records_reader();
 
 pub const LIST: Endpoint<Address, Query<MailboxPage>, List<MessageInfo>> =
     Endpoint::get("/v1/mailboxes/{address}/messages", Scope::MailRead)
         .summary("Lists the messages of a mailbox.")
         .audited("read header fields of the messages of {0}")
         .domain_in_path()
-        .records_reader_with("headers");
+        .records_reader_with(&["headers", "folder"]);
 
-pub const SHOW_HEADER: Endpoint<(Address, MessageId), (), Json<MessageHeader>> = Endpoint::get(
-    "/v1/mailboxes/{address}/messages/{id}/headers",
-    Scope::MailRead,
-)
-.summary("Shows the header of a message.")
-.audited("read the header of message {1} of {0}")
-.domain_in_path()
-.records_reader();
+pub const SHOW_HEADER: Endpoint<(Address, MessageId), Query<FolderQuery>, Json<MessageHeader>> =
+    Endpoint::get(
+        "/v1/mailboxes/{address}/messages/{id}/headers",
+        Scope::MailRead,
+    )
+    .summary("Shows the header of a message.")
+    .audited("read the header of message {1} of {0}")
+    .domain_in_path()
+    .records_reader();
 
-pub const SHOW_RAW: Endpoint<(Address, MessageId), (), RawMessage> =
+pub const SHOW_RAW: Endpoint<(Address, MessageId), Query<FolderQuery>, RawMessage> =
     Endpoint::get("/v1/mailboxes/{address}/messages/{id}/raw", Scope::MailRead)
         .summary("Returns a message exactly as POP3 delivers it.")
         .audited("read message {1} of {0}")
         .domain_in_path()
         .records_reader();
 
-pub const REMOVE: Endpoint<(Address, MessageId), (), ()> =
+pub const REMOVE: Endpoint<(Address, MessageId), Query<FolderQuery>, ()> =
     Endpoint::delete("/v1/mailboxes/{address}/messages/{id}", Scope::MailWrite)
         .summary("Removes a message permanently.")
         .audited("removed message {1} of {0}")
@@ -52,11 +63,29 @@ pub const REMOVE_MANY: Endpoint<Address, Json<MessageRemoval>, Json<RemovedMessa
         .audited("removed messages of {0}")
         .domain_in_path();
 
+/// Which folder of a mailbox. Other parameters are ignored.
+#[derive(Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct FolderQuery {
+    /// The name of a folder, with `/` between its levels. Default: `INBOX`.
+    pub folder: Option<String>,
+}
+
+impl FolderQuery {
+    /// The query for the INBOX.
+    pub fn inbox() -> Query<Self> {
+        Query(Self::default())
+    }
+}
+
 /// Which page of a mailbox.
 #[derive(Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct MailboxPage {
+    /// The name of a folder, with `/` between its levels; the audit log gets the reader. Default:
+    /// `INBOX`.
+    pub folder: Option<String>,
     /// The ID of the last message on the previous page.
     pub after: Option<String>,
     /// Default: 1000; with `headers` 100.
@@ -82,9 +111,26 @@ pub enum MessageOrder {
 #[schema(as = MessageRemoval)]
 pub struct MessageRemoval {
     pub ids: Vec<String>,
+    /// The name of the folder that has them. Default: `INBOX`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
 }
 
-/// Times are in seconds since 1970.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Folder)]
+pub struct FolderInfo {
+    /// With `/` between its levels.
+    pub name: String,
+    pub messages: u64,
+    pub octets: u64,
+    /// The messages that were removed from it, and are still kept.
+    pub trash: TrashSize,
+    /// Whether its user has deleted it, so that only its trash is left.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
+}
+
+/// One folder of a mailbox. Times are in seconds since 1970.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Mailbox)]
 pub struct MailboxInfo {
@@ -97,6 +143,20 @@ pub struct MailboxInfo {
     pub newest: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quota: Option<QuotaUsageInfo>,
+    /// The mail of all folders, which is what counts for the quota; omitted if this one has it all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub all_folders: Option<UsageInfo>,
+}
+
+impl MailboxInfo {
+    /// The mail of all folders.
+    pub fn usage(&self) -> UsageInfo {
+        let (messages, octets) = match &self.all_folders {
+            Some(all) => (all.messages, all.octets),
+            None => (self.messages, self.octets),
+        };
+        UsageInfo { messages, octets }
+    }
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -106,6 +166,9 @@ pub struct MessageInfo {
     pub uidl: String,
     pub octets: u64,
     pub came_at: u64,
+    /// For a message that was copied, moved or restored: its first ID, which the trace has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
     /// The requested header fields that it has, by their names in lower case: decoded, in one line,
     /// and cut after 500 characters.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -25,7 +25,7 @@ pub const SHOW: Endpoint<MessageId, (), Json<MessageTrace>> =
         .checked_by_handler();
 
 /// The types of events.
-pub(crate) const EVENTS: [&str; 9] = [
+pub(crate) const EVENTS: [&str; 10] = [
     "accepted",
     "refused",
     "retrieved",
@@ -35,6 +35,7 @@ pub(crate) const EVENTS: [&str; 9] = [
     "failed",
     "notified",
     "imported",
+    "moved",
 ];
 
 /// Filters of the message trace. An event must match all given filters.
@@ -160,6 +161,9 @@ pub struct MessageMailbox {
     pub is_there: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub in_trash: bool,
+    /// Whether a folder besides the INBOX has the message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub filed: bool,
 }
 
 /// An event of the message trace; `event` is its type.

@@ -52,6 +52,9 @@ pub struct RestoreRequestInfo {
 pub struct BackupMessageInfo {
     pub message: MessageInfo,
     pub outcome: RestoreOutcomeInfo,
+    /// The folder into which it is restored, unless that is the INBOX.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
     /// With the outcome `damaged`: the ID of a key that the message needs and the key file lacks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]

@@ -39,7 +39,7 @@ pub const SET_OF_DOMAIN: Endpoint<Domain, Json<NewDomainTrash>, ()> =
 
 pub const LIST: Endpoint<Address, Query<TrashPage>, List<TrashedMessage>> =
     Endpoint::get("/v1/mailboxes/{address}/trash", Scope::MailRead)
-        .summary("Lists the trash of a mailbox, the newest messages first.")
+        .summary("Lists the trash of one folder of a mailbox, the newest messages first.")
         .audited("listed the trash of {0}")
         .domain_in_path()
         .records_reader();
@@ -119,6 +119,8 @@ pub struct RestoreQuery {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct TrashPage {
+    /// The name of the folder from which the messages were removed. Default: `INBOX`.
+    pub folder: Option<String>,
     /// The `position` of the last message on the previous page.
     pub after: Option<String>,
     /// Default: 1000; with `headers` 100.
@@ -162,6 +164,9 @@ pub struct TrashRestoreRequest {
 pub struct TrashRestored {
     /// How many messages were restored now, or would be without a dry run.
     pub restored: u64,
+    /// How many of them each folder besides the INBOX gets.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub folders: BTreeMap<String, u64>,
     /// Bytes that the restored copies take.
     pub octets: u64,
     /// How many messages the mailbox already has from an earlier restore.

@@ -38,8 +38,15 @@ pub(super) fn page_of(address: &str, title: impl Into<String>) -> Page {
 }
 
 async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
-    let Json(mailbox) = user.get(&mailboxes::SHOW, [&address], &()).await?;
+    let Json(mailbox) = user
+        .get(
+            &mailboxes::SHOW,
+            [&address],
+            &mailboxes::FolderQuery::inbox(),
+        )
+        .await?;
     let wanted = Query(MailboxPage {
+        folder: None,
         after: list.after(),
         limit: Some(PAGE_SIZE),
         order: Some(MessageOrder::Newest),
@@ -80,6 +87,13 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     }
     let limit = mailbox.quota.as_ref().and_then(|quota| quota.limits.octets);
     let of = limit.map_or_default(|limit| format!(" of {}", size(limit)));
+    let filed = mailbox.all_folders.as_ref().map_or_default(|all| {
+        let messages = count(all.messages, "message");
+        format!(
+            " This is the INBOX; all folders have {messages}, {}.",
+            size(all.octets)
+        )
+    });
     let mut page = Page::new(
         Tab::Accounts,
         format!("Mailbox of {}", readable_name(&address)),
@@ -96,7 +110,7 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     };
     page.aside(buttons)
         .state(format!(
-            "{}, {}{of}.",
+            "{}, {}{of}.{filed}",
             count(mailbox.messages, "message"),
             size(mailbox.octets)
         ))
@@ -116,7 +130,11 @@ pub(super) fn subject_and_author(headers: &BTreeMap<String, String>) -> (String,
 
 async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Outcome {
     let Json(shown) = user
-        .get(&mailboxes::SHOW_HEADER, [&address, &id], &())
+        .get(
+            &mailboxes::SHOW_HEADER,
+            [&address, &id],
+            &mailboxes::FolderQuery::inbox(),
+        )
         .await?;
     let remove = query(&(at(&address) + "/remove"), &[("id", &id)]);
     // Most mail is older than the trace.
@@ -140,7 +158,13 @@ async fn raw(
     user: PageUser,
     Path((address, id)): Path<(String, String)>,
 ) -> Result<Response, Failure> {
-    let mut response = user.get_raw(&mailboxes::SHOW_RAW, [&address, &id]).await?;
+    let mut response = user
+        .get_raw(
+            &mailboxes::SHOW_RAW,
+            [&address, &id],
+            &mailboxes::FolderQuery::inbox(),
+        )
+        .await?;
     let headers = response.headers_mut();
     let fields = [
         (header::CONTENT_TYPE, "application/octet-stream"),
@@ -179,6 +203,7 @@ async fn remove_form(user: PageUser, Path(address): Path<String>, list: ListQuer
 async fn remove(Path(address): Path<String>, sent: Submission) -> Outcome {
     sent.check_confirmed()?;
     let removal = Json(MessageRemoval {
+        folder: None,
         ids: sent.form.words("ids"),
     });
     let Json(done) = sent

@@ -17,7 +17,13 @@ const OTHER_PARTS: &str = "HTML, attachments and forwarded messages are only in 
 /// The text comes from the call for downloads, so it needs the same permission, and leaves the same
 /// record in the audit log.
 pub(super) async fn show(user: &PageUser, address: &str, id: &str) -> Shown {
-    let download = user.get_raw(&mailboxes::SHOW_RAW, [address, id]).await?;
+    let download = user
+        .get_raw(
+            &mailboxes::SHOW_RAW,
+            [address, id],
+            &mailboxes::FolderQuery::inbox(),
+        )
+        .await?;
     let start = read_start(download.into_body()).await.map_err(|_| {
         let text = "the message cannot be read from the storage; the log says why";
         Problem::new(StatusCode::SERVICE_UNAVAILABLE, text)

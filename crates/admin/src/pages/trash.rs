@@ -7,7 +7,7 @@ use cassmail_mail::UnixTime;
 use maud::{Markup, html};
 
 use super::PageState;
-use super::frame::{Outcome, PageUser, Shown, Submission, go_to};
+use super::frame::{Outcome, PageUser, Submission, go_to};
 use super::mailboxes::{at, page_of, subject_and_author};
 use super::parts::{
     Column, ListQuery, PAGE_SIZE, Rows, Selection, Table, button_link, caution, count, domain_of,
@@ -32,17 +32,22 @@ pub(super) fn routes() -> Router<PageState> {
 
 async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
     let query = Query(TrashPage {
+        folder: None,
         after: list.after(),
         limit: Some(PAGE_SIZE),
         headers: Some("from,subject".to_owned()),
     });
     let List(messages) = user.get(&trash::LIST, [&address], &query).await?;
 
-    let may_restore = user.may(&trash::RESTORE) && !messages.is_empty();
+    let Json(total) = user
+        .get(&trash::SIZE, [&address], &Query::default())
+        .await?;
+
+    let may_restore = user.may(&trash::RESTORE) && total.messages > 0;
     let path = at(&address) + "/trash/restore";
     let selection = Selection {
         path: &path,
-        actions: if may_restore {
+        actions: if may_restore && !messages.is_empty() {
             &[("restore", "Restore")]
         } else {
             &[]
@@ -76,32 +81,35 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
         );
     }
 
-    let state = describe(&user, &address).await?;
+    let state = describe(&user, &address, total).await;
+    let nothing = match total.messages {
+        0 => "The trash is empty.",
+        _ => "These messages were removed from other folders than the INBOX.",
+    };
     let restore_all = may_restore.then(|| format!("{path}?all=yes"));
     page_of(&address, "Trash")
         .aside(button_link(restore_all, "Restore all"))
         .state(state)
         .show(html! {
             @if may_restore { (date_form(&path)) }
-            (selection.around(&table.or(empty("The trash is empty.", ""))))
+            (selection.around(&table.or(empty(nothing, ""))))
             (list.paging_of(&messages, |message| &message.position))
         })
 }
 
 /// Says how large the trash is, and how long it keeps mail if the user may read that.
-async fn describe(user: &PageUser, address: &str) -> Shown {
-    let Json(total) = user.get(&trash::SIZE, [address], &Query::default()).await?;
+async fn describe(user: &PageUser, address: &str, total: TrashSize) -> Markup {
     let setting = user
         .get(&trash::SHOW_OF_DOMAIN, [domain_of(address)], &())
         .await;
-    Ok(html! {
+    html! {
         @if total.messages > 0 { (count(total.messages, "message")) ", " (size(total.octets)) ". " }
         @match setting.map(|setting| setting.days) {
             Ok(0) => "The trash is off.",
             Ok(days) => (kept_for(days)),
             Err(_) => {}
         }
-    })
+    }
 }
 
 fn kept_for(days: u16) -> String {

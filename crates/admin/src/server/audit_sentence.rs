@@ -254,7 +254,7 @@ mod tests {
     #[test]
     fn every_recorded_call_has_a_phrase() {
         for call in ROUTES.all().map(Operation::definition) {
-            let is_private = call.records_reader || call.private_parameter.is_some();
+            let is_private = call.records_reader || !call.private_parameters.is_empty();
             let only_makes_calls = call.makes_calls && call.audit_phrase.is_none();
             let is_exempt = only_makes_calls || call.is_streamed || call.changes_nothing;
             let is_recorded = (call.method != Verb::Get || is_private) && !is_exempt;

@@ -1,18 +1,19 @@
 //! `/v1/exports`: all messages of some mailboxes, as one stream.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::convert::Infallible;
 
 use axum::Json;
 use axum::body::Body;
 use bytes::Bytes;
-use cassmail_mail::Address;
+use cassmail_mail::{Address, MessageId, Uid};
+use cassmail_service::administration::mail::{ExportedFolder, ExportedMessage};
 use cassmail_service::{Administration, AdministrationError};
 use cassmail_store::{BodyReader, ErrorKind, StoreResult};
 use tokio::sync::mpsc;
 
 use super::{Api, ApiResult, Call, Routes};
-use crate::api::exports::{EXPORT, ExportEvent, ExportRequest, ExportStream};
+use crate::api::exports::{EXPORT, ExportEvent, ExportRequest, ExportStream, ExportedUids};
 use crate::api::field;
 use crate::problem::Problem;
 
@@ -34,8 +35,10 @@ async fn export(api: Api, call: Call<(), Json<ExportRequest>>) -> ApiResult<Expo
     let (sender, mut receiver) = mpsc::channel(2);
     let exporter = Exporter {
         administration: api.administration,
+        has_all_folders: call.input.folders,
         sender,
         buffer: Vec::new(),
+        origins: HashSet::new(),
     };
     tokio::spawn(exporter.run(addresses));
     let pieces = futures_util::stream::poll_fn(move |context| receiver.poll_recv(context));
@@ -44,8 +47,12 @@ async fn export(api: Api, call: Call<(), Json<ExportRequest>>) -> ApiResult<Expo
 
 struct Exporter {
     administration: Administration,
+    /// Otherwise the INBOX is sent as POP3 knows it.
+    has_all_folders: bool,
     sender: mpsc::Sender<Result<Bytes, Infallible>>,
     buffer: Vec<u8>,
+    /// The origins of the messages of this mailbox that were sent, or named as unreadable.
+    origins: HashSet<MessageId>,
 }
 
 impl Exporter {
@@ -66,23 +73,90 @@ impl Exporter {
 
     async fn mailbox(&mut self, address: &Address) -> ApiResult<()> {
         let mailbox = self.administration.export_mailbox(address).await?;
-        let messages = mailbox.entries.len();
-        ExportEvent::Mailbox { messages }.write(&mut self.buffer);
-        let (mut unopened, mut opened) = (mailbox.entries.iter(), VecDeque::new());
+        let inbox = mailbox.list(0).await?;
+        self.origins.clear();
+
+        let mut subscriptions = Vec::new();
+        let mut left_out = Vec::new();
+        let others = mailbox.folders.iter().enumerate().skip(1);
+        let has_all_folders = self.has_all_folders;
+        if has_all_folders {
+            subscriptions.extend(mailbox.subscriptions.iter().map(ToString::to_string));
+        } else {
+            for (place, name) in others.clone() {
+                if mailbox.has_mail(place).await? {
+                    left_out.push(name.to_string());
+                }
+            }
+        }
+
+        let is_partial = !left_out.is_empty();
+        let beginning = ExportEvent::Mailbox {
+            messages: inbox.messages.len(),
+            uids: self.uids_of(&inbox),
+            subscriptions,
+            left_out,
+        };
+        beginning.write(&mut self.buffer);
+        self.folder(inbox).await?;
+        if is_partial {
+            return Ok(());
+        }
+
+        for (place, name) in others.filter(|_| has_all_folders) {
+            let folder = mailbox.list(place).await?;
+            let beginning = ExportEvent::Folder {
+                name: name.to_string(),
+                messages: folder.messages.len(),
+                uids: self.uids_of(&folder),
+            };
+            beginning.write(&mut self.buffer);
+            self.folder(folder).await?;
+        }
+        Ok(mailbox.check_complete(&self.origins).await?)
+    }
+
+    fn uids_of(&self, folder: &ExportedFolder) -> Option<ExportedUids> {
+        let (validity, next) = folder.uids.filter(|_| self.has_all_folders)?;
+        Some(ExportedUids {
+            validity: validity.0.get(),
+            next: next.get(),
+        })
+    }
+
+    fn beginning_of(&self, message: &ExportedMessage) -> ExportEvent {
+        let imap = self.has_all_folders.then_some(message);
+        let flags = imap.map_or_default(|message| message.attributes.flags.to_string());
+        ExportEvent::Message {
+            id: message.entry.id.to_string(),
+            uidl: message.entry.uidl().to_string(),
+            uid: imap.and_then(|message| message.uid).map(Uid::get),
+            flags: flags.split_whitespace().map(str::to_owned).collect(),
+            date: imap.and_then(|message| Some(message.attributes.date?.seconds)),
+        }
+    }
+
+    async fn folder(&mut self, folder: ExportedFolder) -> ApiResult<()> {
+        let mut unopened = folder.messages.iter();
+        let mut opened = VecDeque::new();
         loop {
             // As tasks, they do not time out while the client is slow.
-            for entry in unopened.by_ref().take(READ_AHEAD_MESSAGES - opened.len()) {
-                opened.push_back((entry, tokio::spawn(mailbox.open(entry.id))));
+            for message in unopened.by_ref().take(READ_AHEAD_MESSAGES - opened.len()) {
+                opened.push_back((message, tokio::spawn(folder.open(message.entry.id))));
             }
-            let Some((entry, body)) = opened.pop_front() else {
+            let Some((message, body)) = opened.pop_front() else {
                 return Ok(());
             };
-            let (id, uidl) = (entry.id.to_string(), entry.uidl().to_string());
-            ExportEvent::Message { id, uidl }.write(&mut self.buffer);
+
+            self.beginning_of(message).write(&mut self.buffer);
             let read = match body.await.map_err(|_| interrupted())? {
                 Ok(body) => self.body(body).await?,
                 Err(error) => Err(error),
             };
+            if !matches!(&read, Err(error) if error.kind() == ErrorKind::Missing) {
+                self.origins
+                    .insert(message.attributes.origin_of(message.entry.id));
+            }
             end_of_message(read)?.write(&mut self.buffer);
         }
     }

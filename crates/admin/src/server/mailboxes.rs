@@ -5,18 +5,21 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::Query;
-use cassmail_mail::{Address, MessageId, UnixTime};
-use cassmail_service::administration::mail::{MailboxReport, MessageSummary};
-use cassmail_store::BodyReader;
+use cassmail_mail::{Address, FolderName, MessageId, UnixTime};
+use cassmail_service::administration::mail::{
+    FolderPath, FolderReport, MailboxReport, MessageSummary,
+};
+use cassmail_store::{BodyReader, Usage};
 use cassmail_telemetry::chain;
 use futures_util::{StreamExt as _, stream};
 
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::mailboxes::{
-    LIST, MailboxInfo, MailboxPage, MessageHeader, MessageInfo, MessageOrder, MessageRemoval,
-    REMOVE, REMOVE_MANY, RemovedMessages, SHOW, SHOW_HEADER, SHOW_RAW,
+    FolderInfo, FolderQuery, LIST, LIST_FOLDERS, MailboxInfo, MailboxPage, MessageHeader,
+    MessageInfo, MessageOrder, MessageRemoval, REMOVE, REMOVE_MANY, RemovedMessages, SHOW,
+    SHOW_HEADER, SHOW_RAW,
 };
-use crate::api::quota::QuotaUsageInfo;
+use crate::api::quota::{QuotaUsageInfo, UsageInfo};
 use crate::api::{List, RawMessage, field, optional};
 use crate::problem::Problem;
 
@@ -35,6 +38,7 @@ const MAX_REMOVALS_PER_REQUEST: usize = 10_000;
 pub(super) fn serve(routes: Routes) -> Routes {
     routes
         .serve(SHOW, show)
+        .serve(LIST_FOLDERS, list_folders)
         .serve(LIST, list)
         .serve(SHOW_HEADER, show_header)
         .serve(SHOW_RAW, show_raw)
@@ -44,7 +48,10 @@ pub(super) fn serve(routes: Routes) -> Routes {
 
 impl From<MailboxReport> for MailboxInfo {
     fn from(report: MailboxReport) -> Self {
+        let all_folders = report.quota_usage.used.filter(|&all| all != report.usage);
         Self {
+            all_folders: all_folders
+                .map(|Usage { messages, octets }| UsageInfo { messages, octets }),
             address: report.address.to_string(),
             messages: report.usage.messages,
             octets: report.usage.octets,
@@ -62,27 +69,73 @@ impl From<MessageSummary> for MessageInfo {
             uidl: summary.uidl.to_string(),
             octets: summary.size,
             came_at: summary.came_at.as_secs(),
+            origin: summary.origin.map(|id| id.to_string()),
             headers: BTreeMap::new(),
         }
     }
 }
 
-async fn show(api: Api, call: Call<Address, ()>) -> ApiResult<Json<MailboxInfo>> {
-    Ok(Json(api.administration.mailbox(&call.at).await?.into()))
+impl From<FolderReport> for FolderInfo {
+    fn from(report: FolderReport) -> Self {
+        Self {
+            name: report.name.to_string(),
+            messages: report.usage.messages,
+            octets: report.usage.octets,
+            trash: report.trash.into(),
+            deleted: report.is_deleted,
+        }
+    }
+}
+
+/// The folder that a request names.
+pub(super) struct NamedFolder {
+    address: Address,
+    name: Option<FolderName>,
+}
+
+impl NamedFolder {
+    pub(super) fn of(address: &Address, name: Option<&str>) -> ApiResult<Self> {
+        Ok(Self {
+            address: address.clone(),
+            name: optional("folder", name)?,
+        })
+    }
+
+    pub(super) fn path(&self) -> FolderPath<'_> {
+        FolderPath {
+            address: &self.address,
+            folder: self.name.as_ref(),
+        }
+    }
+}
+
+async fn show(api: Api, call: Call<Address, Query<FolderQuery>>) -> ApiResult<Json<MailboxInfo>> {
+    let folder = NamedFolder::of(&call.at, call.input.folder.as_deref())?;
+    Ok(Json(
+        api.administration.mailbox(folder.path()).await?.into(),
+    ))
+}
+
+async fn list_folders(api: Api, call: Call<Address, ()>) -> ApiResult<List<FolderInfo>> {
+    let folders = api.administration.folders(&call.at).await?;
+    Ok(List(folders.into_iter().map(FolderInfo::from).collect()))
 }
 
 async fn list(api: Api, call: Call<Address, Query<MailboxPage>>) -> ApiResult<List<MessageInfo>> {
     let after = optional("after", call.input.after.as_deref())?;
     let (names, limit) = page_size(call.input.headers.as_deref(), call.input.limit)?;
-    let (mailboxes, address) = (&api.administration, &call.at);
+    let folder = NamedFolder::of(&call.at, call.input.folder.as_deref())?;
+    let path = folder.path();
+
+    let mailboxes = &api.administration;
     let summaries = match call.input.order {
-        Some(MessageOrder::Newest) => mailboxes.newest_messages(address, after, limit).await?,
-        Some(MessageOrder::Oldest) | None => mailboxes.messages(address, after, limit).await?,
+        Some(MessageOrder::Newest) => mailboxes.newest_messages(path, after, limit).await?,
+        Some(MessageOrder::Oldest) | None => mailboxes.messages(path, after, limit).await?,
     };
     let ids: Vec<_> = summaries.iter().map(|summary| summary.id).collect();
     let mut messages: Vec<_> = summaries.into_iter().map(MessageInfo::from).collect();
     if let Some(names) = names {
-        let fields = mailboxes.header_fields(address, &ids, &names).await?;
+        let fields = mailboxes.header_fields(path, &ids, &names).await?;
         for (message, headers) in messages.iter_mut().zip(fields) {
             message.headers = headers;
         }
@@ -126,10 +179,11 @@ fn header_names(text: &str) -> ApiResult<Vec<String>> {
 
 async fn show_header(
     api: Api,
-    call: Call<(Address, MessageId), ()>,
+    call: Call<(Address, MessageId), Query<FolderQuery>>,
 ) -> ApiResult<Json<MessageHeader>> {
     let (address, id) = call.at;
-    let found = api.administration.message_header(&address, id).await?;
+    let folder = NamedFolder::of(&address, call.input.folder.as_deref())?;
+    let found = api.administration.message_header(folder.path(), id).await?;
     Ok(Json(MessageHeader {
         header: String::from_utf8_lossy(&found.octets).into_owned(),
         is_cut: found.is_cut,
@@ -138,9 +192,13 @@ async fn show_header(
 
 /// The octets as their owner is given them, piece by piece. If they cannot be read to the end, the
 /// answer breaks off.
-async fn show_raw(api: Api, call: Call<(Address, MessageId), ()>) -> ApiResult<RawMessage> {
+async fn show_raw(
+    api: Api,
+    call: Call<(Address, MessageId), Query<FolderQuery>>,
+) -> ApiResult<RawMessage> {
     let (address, id) = call.at;
-    let mut body = api.administration.message(&address, id).await?;
+    let folder = NamedFolder::of(&address, call.input.folder.as_deref())?;
+    let mut body = api.administration.message(folder.path(), id).await?;
 
     // Until the first piece is sent, the status can still name a missing key or damage.
     let first = body.next().await?;
@@ -168,9 +226,10 @@ async fn next_piece(
     }
 }
 
-async fn remove(api: Api, call: Call<(Address, MessageId), ()>) -> ApiResult<()> {
+async fn remove(api: Api, call: Call<(Address, MessageId), Query<FolderQuery>>) -> ApiResult<()> {
     let (address, id) = call.at;
-    let removed = api.administration.remove_messages(&address, vec![id]);
+    let folder = NamedFolder::of(&address, call.input.folder.as_deref())?;
+    let removed = api.administration.remove_messages(folder.path(), vec![id]);
     removed.await?;
     Ok(())
 }
@@ -186,6 +245,10 @@ async fn remove_many(
     }
     let ids = call.input.ids.iter().map(|text| field("ids", text));
     let ids = ids.collect::<ApiResult<_>>()?;
-    let removed = api.administration.remove_messages(&call.at, ids).await?;
+    let folder = NamedFolder::of(&call.at, call.input.folder.as_deref())?;
+    let removed = api
+        .administration
+        .remove_messages(folder.path(), ids)
+        .await?;
     Ok(Json(RemovedMessages { removed }))
 }

@@ -87,7 +87,7 @@ impl<'a> Summary<'a> {
                 self.row.vacation = true;
                 self.row.author = notice.recipients.first().map(Address::to_string);
             }
-            EventKind::Notified(_) | EventKind::Imported { .. } => {}
+            EventKind::Notified(_) | EventKind::Imported { .. } | EventKind::Moved { .. } => {}
         }
     }
 

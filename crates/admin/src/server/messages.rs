@@ -154,6 +154,7 @@ impl From<MessageLocation> for MessageMailbox {
             address: location.address.map(|address| address.to_string()),
             is_there: location.is_listed,
             in_trash: location.is_in_trash,
+            filed: location.is_filed,
         }
     }
 }
@@ -185,6 +186,11 @@ impl AccountAddresses {
                 messages: messages.iter().map(ToString::to_string).collect(),
                 user: Some(user.to_string()),
                 by: Some(remover(*by).to_owned()),
+                ..TraceEventInfo::default()
+            },
+            EventKind::Moved { messages, user, .. } => TraceEventInfo {
+                messages: messages.iter().map(ToString::to_string).collect(),
+                user: Some(user.to_string()),
                 ..TraceEventInfo::default()
             },
             EventKind::Imported { messages, user, .. } => TraceEventInfo {

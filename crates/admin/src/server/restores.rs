@@ -17,6 +17,7 @@ impl From<BackupMessage> for BackupMessageInfo {
     fn from(saved: BackupMessage) -> Self {
         Self {
             message: saved.summary.into(),
+            folder: saved.folder.map(|name| name.to_string()),
             outcome: match saved.outcome {
                 RestoreOutcome::Restored => RestoreOutcomeInfo::Restored,
                 RestoreOutcome::Present | RestoreOutcome::Repeated => RestoreOutcomeInfo::Present,

@@ -10,7 +10,7 @@ use cassmail_service::administration::mail::TrashOwner;
 use cassmail_service::{MAX_TRASH_DAYS, TrashRestore, TrashRestoreReport};
 use cassmail_store::trash::{Purge, TrashEntry, TrashKey};
 
-use super::mailboxes::page_size;
+use super::mailboxes::{NamedFolder, page_size};
 use super::{Api, ApiResult, Call, Routes};
 use crate::api::trash::{
     DomainTrash, EMPTY, EMPTY_ALL, LIST, NewDomainTrash, NewTrashSetting, PREVIEW, RESTORE,
@@ -70,10 +70,11 @@ async fn list(api: Api, call: Call<Address, Query<TrashPage>>) -> ApiResult<List
     let after = call.input.after.as_deref().map(read_position).transpose()?;
     let (names, limit) = page_size(call.input.headers.as_deref(), call.input.limit)?;
     let names = names.unwrap_or_default();
+    let folder = NamedFolder::of(&call.at, call.input.folder.as_deref())?;
 
     let page = api
         .administration
-        .trashed_messages(&call.at, after, limit, &names)
+        .trashed_messages(folder.path(), after, limit, &names)
         .await?;
     let messages = page
         .into_iter()
@@ -154,6 +155,11 @@ impl From<TrashRestoreReport> for TrashRestored {
 
         Self {
             restored: report.restored,
+            folders: report
+                .folders
+                .iter()
+                .map(|(name, &count)| (name.to_string(), count))
+                .collect(),
             octets: report.octets,
             present: report.present,
             gone: report.gone.iter().map(ToString::to_string).collect(),

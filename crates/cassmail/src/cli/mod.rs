@@ -357,7 +357,18 @@ pub(crate) enum MailboxCommand {
     Show {
         /// Address of the account
         address: String,
+        /// Folder, with / between its levels [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// List the folders: messages, size, messages in the trash, and name
+    Folders {
+        /// Address of the account
+        address: String,
+        /// Print one JSON object per line
         #[arg(long)]
         json: bool,
     },
@@ -365,6 +376,9 @@ pub(crate) enum MailboxCommand {
     List {
         /// Address of the account
         address: String,
+        /// Folder, with / between its levels [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// Print one JSON object per line
         #[arg(long)]
         json: bool,
@@ -385,6 +399,9 @@ pub(crate) enum MailboxCommand {
     Headers {
         /// Address of the account
         address: String,
+        /// Folder, with / between its levels [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// ID of the message
         id: String,
         /// Print JSON
@@ -395,6 +412,9 @@ pub(crate) enum MailboxCommand {
     Raw {
         /// Address of the account
         address: String,
+        /// Folder, with / between its levels [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// ID of the message
         id: String,
     },
@@ -403,6 +423,9 @@ pub(crate) enum MailboxCommand {
     Remove {
         /// Address of the account
         address: String,
+        /// Folder, with / between its levels [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// IDs of the messages
         #[arg(required = true)]
         ids: Vec<String>,
@@ -557,6 +580,9 @@ pub(crate) enum StoreCommand {
         /// Replace the index even if it can be opened
         #[arg(long)]
         force: bool,
+        /// Where the mail of all folders goes; required if the store has served IMAP
+        #[arg(long, value_name = "FOLDER", value_parser = ["INBOX", "Salvaged"])]
+        into: Option<String>,
     },
     /// Make IMAP clients read their mailboxes again, after the store was put back from a snapshot
     /// or a file copy; stop the servers first

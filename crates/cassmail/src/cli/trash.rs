@@ -21,6 +21,9 @@ pub(crate) enum TrashCommand {
     List {
         /// The address of the account
         address: String,
+        /// The folder from which the messages were removed [default: INBOX]
+        #[arg(long, value_name = "NAME")]
+        folder: Option<String>,
         /// Also show these header fields, such as from,subject
         #[arg(long, value_name = "NAMES")]
         headers: Option<String>,

@@ -6,6 +6,8 @@ mod export;
 mod export_check;
 mod export_files;
 mod export_folder;
+mod export_maildir;
+mod export_progress;
 mod file_source;
 mod files;
 mod from_server;
@@ -16,7 +18,7 @@ mod maildir;
 mod mbox;
 mod message_file;
 mod old_server;
-mod restore;
+pub(super) mod restore;
 mod run;
 mod selection;
 mod upload;
@@ -25,8 +27,9 @@ use axum::Json;
 use axum::extract::Query;
 use cassmail_admin::Client;
 use cassmail_admin::api::imports::{self, ImportEnd};
-use cassmail_admin::api::mailboxes::{self, MailboxPage, MessageOrder, MessageRemoval};
-use cassmail_admin::api::quota::UsageInfo;
+use cassmail_admin::api::mailboxes::{
+    self, FolderQuery, MailboxPage, MessageOrder, MessageRemoval,
+};
 use cassmail_config::Settings;
 use cassmail_server::exit::Outcome;
 use cassmail_server::print;
@@ -35,6 +38,7 @@ use self::listing::show_as_line;
 use super::api::{call, refused};
 use super::output::moment;
 use super::quota::print_bars;
+use super::sizes::size;
 use crate::cli::MailboxCommand;
 
 /// Number of messages in one request of a listing.
@@ -46,9 +50,15 @@ pub(super) const PAGE_SIZE_WITH_HEADERS: usize = 200;
 /// Runs a `mailbox` command.
 pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCommand) -> Outcome {
     match command {
-        MailboxCommand::Show { address, json } => show(client, &address, json).await,
+        MailboxCommand::Show {
+            address,
+            folder,
+            json,
+        } => show(client, &address, folder, json).await,
+        MailboxCommand::Folders { address, json } => list_folders(client, &address, json).await,
         MailboxCommand::List {
             address,
+            folder,
             json,
             limit,
             after,
@@ -57,6 +67,7 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
         } => {
             let order = newest.then_some(MessageOrder::Newest);
             let range = MailboxPage {
+                folder,
                 after,
                 limit,
                 order,
@@ -64,8 +75,14 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
             };
             list(client, &address, range, json).await
         }
-        MailboxCommand::Headers { address, id, json } => {
-            let found = call(client, &mailboxes::SHOW_HEADER, [&address, &id], &()).await?;
+        MailboxCommand::Headers {
+            address,
+            folder,
+            id,
+            json,
+        } => {
+            let query = Query(FolderQuery { folder });
+            let found = call(client, &mailboxes::SHOW_HEADER, [&address, &id], &query).await?;
             if json {
                 print::data(&found.json);
                 return Ok(());
@@ -76,12 +93,21 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
             }
             Ok(())
         }
-        MailboxCommand::Raw { address, id } => {
-            let shown = client.fetch(&mailboxes::SHOW_RAW, [&address, &id], &(), print::octets);
+        MailboxCommand::Raw {
+            address,
+            folder,
+            id,
+        } => {
+            let query = Query(FolderQuery { folder });
+            let shown = client.fetch(&mailboxes::SHOW_RAW, [&address, &id], &query, print::octets);
             shown.await.map_err(refused)
         }
-        MailboxCommand::Remove { address, ids } => {
-            let removal = Json(MessageRemoval { ids });
+        MailboxCommand::Remove {
+            address,
+            folder,
+            ids,
+        } => {
+            let removal = Json(MessageRemoval { ids, folder });
             let removed = call(client, &mailboxes::REMOVE_MANY, [&address], &removal).await?;
             print::remark(format!("{} removed", print::messages(removed.removed)));
             Ok(())
@@ -99,23 +125,53 @@ pub(crate) async fn run(client: &Client, settings: &Settings, command: MailboxCo
     }
 }
 
-async fn show(client: &Client, address: &str, json: bool) -> Outcome {
-    let found = call(client, &mailboxes::SHOW, [address], &()).await?;
+async fn show(client: &Client, address: &str, folder: Option<String>, json: bool) -> Outcome {
+    let query = Query(FolderQuery { folder });
+    let found = call(client, &mailboxes::SHOW, [address], &query).await?;
     if json {
         print::data(&found.json);
         return Ok(());
     }
-    let (messages, octets) = (found.messages, found.octets);
     let (limits, fullness) = found
         .quota
         .as_ref()
         .map(|it| (&it.limits, &*it.fullness))
         .unzip();
-    print_bars(&UsageInfo { messages, octets }, limits, fullness);
+    print_bars(&found.usage(), limits, fullness);
+    if found.all_folders.is_some() {
+        let messages = print::count(found.messages, "message", "messages");
+        let name = query.folder.as_deref().unwrap_or("INBOX");
+        print::data(format!(
+            "{:<12}{messages}, {} in {name}",
+            "of these",
+            size(found.octets)
+        ));
+    }
     for (name, at) in [("oldest", found.oldest), ("newest", found.newest)] {
         if let Some(at) = at {
             print::data(format!("{name:<12}{} UTC", moment(at)));
         }
+    }
+    Ok(())
+}
+
+/// The name is the last field: it is its user's text, which has no tab and no control character.
+async fn list_folders(client: &Client, address: &str, json: bool) -> Outcome {
+    for folder in &call(client, &mailboxes::LIST_FOLDERS, [address], &()).await? {
+        if json {
+            print::data(&folder.json);
+            continue;
+        }
+        let messages = if folder.deleted {
+            "deleted".to_owned()
+        } else {
+            folder.messages.to_string()
+        };
+        let size = size(folder.octets);
+        print::data(format!(
+            "{messages}\t{size}\t{}\t{}",
+            folder.trash.messages, folder.name
+        ));
     }
     Ok(())
 }

@@ -131,12 +131,14 @@ async fn show_message(client: &Client, id: MessageId, asked: &TraceArgs) -> Outc
     for place in &message.places {
         let whose = place.address.as_ref().unwrap_or(&place.account);
         let is = if place.is_there { "is" } else { "is not" };
-        let trash = if place.in_trash {
+        let detail = if place.in_trash {
             ", but in its trash"
+        } else if place.filed {
+            ", in a folder"
         } else {
             ""
         };
-        print::data(format!("now {is} in the mailbox of {whose}{trash}"));
+        print::data(format!("now {is} in the mailbox of {whose}{detail}"));
     }
     Ok(())
 }
@@ -212,6 +214,10 @@ fn lines(event: &TraceEventInfo, naming: Naming) -> Vec<String> {
             vec![format!("by {user}, {size} bytes")]
         }
         "sent" | "deferred" | "failed" | "notified" => delivery(event),
+        "moved" => {
+            let user = event.user.as_deref().unwrap_or_default();
+            vec![format!("by its owner, within the mailbox of {user}")]
+        }
         "imported" => {
             let count = event.count.unwrap_or_default();
             let messages = print::count(count, "message", "messages");

@@ -5,16 +5,19 @@ use std::path::Path;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print;
 use cassmail_store::encryption::MissingKeys;
-use cassmail_store_embedded::{Diagnosis, SalvageReport, diagnose, restore_format, salvage};
+use cassmail_store_embedded::{
+    Diagnosis, SALVAGED_FOLDER, SalvageDestination, SalvageReport, diagnose, may_have_mail_folders,
+    restore_format, salvage,
+};
 
 /// The data that salvage cannot recover, since the message files do not contain it.
 const LOST_DATA: &str = "accounts and domains without mail, all passwords, aliases, administrators \
                     and API tokens, quotas, retention and other settings of accounts and domains, \
-                    the audit log, the flags and UIDs of IMAP, and the days of the trash, whose \
-                    mail is listed again";
+                    the audit log, the folders, flags and UIDs of IMAP, and the days of the trash, \
+                    whose mail is listed again";
 
 /// Salvages the store. An index that can still be opened is replaced only with `force`.
-pub(super) fn run(folder: &Path, force: bool) -> Outcome {
+pub(super) fn run(folder: &Path, force: bool, into: Option<&str>, has_imap: bool) -> Outcome {
     let diagnosis = if force {
         Diagnosis::IndexLost
     } else {
@@ -22,7 +25,9 @@ pub(super) fn run(folder: &Path, force: bool) -> Outcome {
     };
     match diagnosis {
         Diagnosis::IndexLost => {
-            let salvaged = salvage(folder).map_err(Failure::unavailable)?;
+            let may_have_folders = may_have_mail_folders(folder).unwrap_or(has_imap);
+            let destination = destination(into, may_have_folders)?;
+            let salvaged = salvage(folder, destination).map_err(Failure::unavailable)?;
             print_report(folder, &salvaged);
             Ok(())
         }
@@ -38,6 +43,19 @@ pub(super) fn run(folder: &Path, force: bool) -> Outcome {
              removed mail would come back. To find errors: cassmail store check. To replace the \
              index anyway: cassmail store salvage --force"
         ))),
+    }
+}
+
+/// The message files know no folders, and no choice is right for all users of IMAP.
+fn destination(into: Option<&str>, may_have_folders: bool) -> Outcome<SalvageDestination> {
+    match into {
+        Some(SALVAGED_FOLDER) => Ok(SalvageDestination::Folder),
+        None if may_have_folders => Err(Failure::failed(anyhow::anyhow!(
+            "nothing was changed: this store has served IMAP, and the message files do not say in \
+             which folder a message was. With --into {SALVAGED_FOLDER}, only IMAP shows the mail; \
+             with --into INBOX, POP3 clients may fetch and delete all of it"
+        ))),
+        _ => Ok(SalvageDestination::Inbox),
     }
 }
 

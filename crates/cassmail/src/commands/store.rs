@@ -87,12 +87,13 @@ pub(crate) fn run(runtime: &Runtime, target: &Target, command: StoreCommand) -> 
                 None => back_up(&folder),
             }
         }
-        StoreCommand::Salvage { force } => {
+        StoreCommand::Salvage { force, into } => {
             let loaded = settings::load(target)?;
             let folder = &loaded.settings.identity.data_dir;
             store_owner::become_owner(folder)?;
             data_folder::check_owner(folder)?;
-            super::salvage::run(folder, force)
+            let has_imap = loaded.settings.imap.enabled;
+            super::salvage::run(folder, force, into.as_deref(), has_imap)
         }
         StoreCommand::ResetUids => super::reset_uids::run(runtime, target),
     }

@@ -33,9 +33,10 @@ pub(crate) async fn run(client: &Client, command: TrashCommand) -> Outcome {
         TrashCommand::Set { days, .. } => set_days(client, days.unwrap_or_default()).await,
         TrashCommand::List {
             address,
+            folder,
             headers,
             json,
-        } => list(client, &address, headers, json).await,
+        } => list(client, &address, folder, headers, json).await,
         TrashCommand::Restore {
             address,
             ids,
@@ -133,7 +134,13 @@ fn described(days: u16) -> String {
     }
 }
 
-async fn list(client: &Client, address: &str, headers: Option<String>, json: bool) -> Outcome {
+async fn list(
+    client: &Client,
+    address: &str,
+    folder: Option<String>,
+    headers: Option<String>,
+    json: bool,
+) -> Outcome {
     let header_names = headers.clone().unwrap_or_default().to_ascii_lowercase();
     let limit = if headers.is_some() {
         PAGE_SIZE_WITH_HEADERS
@@ -141,6 +148,7 @@ async fn list(client: &Client, address: &str, headers: Option<String>, json: boo
         PAGE_SIZE
     };
     let mut query = Query(TrashPage {
+        folder,
         after: None,
         limit: Some(limit),
         headers,
@@ -197,6 +205,7 @@ async fn restore(client: &Client, address: &str, request: Json<TrashRestoreReque
             &format!(", {} here already", report.present)
         ),
     ));
+    super::mailbox::restore::name_folders(&report.folders);
     if request.dry_run {
         print::remark(format!("the copies need {}", size(report.octets)));
     }

@@ -122,6 +122,7 @@ impl Inbox {
             attributes: Attributes {
                 flags: flags("\\Draft"),
                 date: Some(InternalDate { seconds: -1 }),
+                origin: None,
             },
             ..whole(self.account, None)
         };

@@ -5,6 +5,7 @@
 
 mod between;
 mod contents;
+mod folders;
 mod history;
 mod imap_inbox;
 mod interrupted;

@@ -12,6 +12,7 @@ use cassmail_mail::{
 };
 use cassmail_service::OwnerRemoval;
 
+use super::opening::OpenedFolder;
 use super::undelete::{is_deleted, is_undelete};
 use super::{Mailbox, after_change, messages_of, refusal_for};
 use crate::limits;
@@ -23,8 +24,9 @@ impl Mailbox {
         uids: &[Uid],
         change: FlagChange,
     ) -> Result<Vec<FolderMessage>, Refusal> {
+        let folder = self.selected()?;
         let _turn = self.account.change.lock().await;
-        let view = self.refresh_messages(uids).await?;
+        let view = self.refresh_folder(folder, uids).await?;
         let mut messages = messages_of(&view, uids);
         check_limits(&view, &messages, &change)?;
         drop(view);
@@ -44,16 +46,17 @@ impl Mailbox {
         // failed, and has reached only this node's replicas.
         let ids = messages.iter().map(|message| message.entry.id).collect();
         let folders = self.service.folders();
-        let stored =
-            folders.change_flags(self.session.inbox(), ids, change, self.service.timeout());
+        let stored = folders.change_flags(folder.key, ids, change, self.service.timeout());
         stored.await.map_err(|error| self.refusal(&error))?;
 
         let view = if undeletes {
             Box::pin(self.rescue(&messages)).await?;
             // A removal may have won, whose stamp is still to come.
-            self.refresh_messages(uids).await.map_err(after_change)?
+            self.refresh_folder(folder, uids)
+                .await
+                .map_err(after_change)?
         } else {
-            self.refresh_after_change().await?
+            self.refresh_after_change(folder).await?
         };
         messages.retain(|message| view.get(message.uid).is_some());
         Ok(messages)
@@ -61,17 +64,19 @@ impl Mailbox {
 
     /// Removes those of the messages that have the flag `\Deleted`.
     pub(crate) async fn expunge(&self, uids: &[Uid]) -> Result<Option<Removed>, Refusal> {
+        let folder = self.selected()?;
         let _turn = self.account.change.lock().await;
-        let mut messages = messages_of(&*self.refresh_messages(uids).await?, uids);
+        let mut messages = messages_of(&*self.refresh_folder(folder, uids).await?, uids);
         self.announce_removal(messages.iter_mut().collect()).await?;
         messages.retain(is_deleted);
 
-        self.remove(messages, OwnerRemoval::Deletion).await
+        self.remove(folder, messages, OwnerRemoval::Deletion).await
     }
 
     /// Takes the last two steps of a removal. There is no receipt if there are no messages.
     pub(super) async fn remove(
         &self,
+        folder: &OpenedFolder,
         messages: Vec<FolderMessage>,
         why: OwnerRemoval,
     ) -> Result<Option<Removed>, Refusal> {
@@ -79,13 +84,16 @@ impl Mailbox {
             return Ok(None);
         }
 
-        let entries = entries_to_remove(messages, &*self.latest_view()?);
-        let removed = self
-            .session
-            .remove_known(&self.peer, entries, why, self.service.timeout());
+        let origin = |message: &FolderMessage| message.attributes.origin_of(message.entry.id);
+        let origins: Vec<_> = messages.iter().map(origin).collect();
+        let entries = entries_to_remove(messages, &folder.latest());
+        let known = entries.into_iter().zip(origins).collect();
+        let removed =
+            self.session
+                .remove_known(&self.peer, folder.key, known, why, self.service.timeout());
         let receipt = removed.await.map_err(|error| refusal_for(&error))?;
 
-        self.refresh_after_change().await?;
+        self.refresh_after_change(folder).await?;
         Ok(Some(receipt))
     }
 }
@@ -97,7 +105,7 @@ fn check_limits(
     change: &FlagChange,
 ) -> Result<(), Refusal> {
     if let FlagChange::Add(flags) | FlagChange::Replace(flags) = change {
-        limits::check_new_keywords(view, flags)?;
+        limits::check_new_keywords(view, [flags])?;
     }
 
     let mut growth = 0;

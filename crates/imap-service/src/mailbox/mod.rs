@@ -2,6 +2,10 @@
 
 mod changes;
 mod copy;
+mod copy_writing;
+mod deletion;
+mod folder_list;
+mod opening;
 mod reading;
 mod refused;
 mod room;
@@ -15,13 +19,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use cassmail_imap::Refusal;
-use cassmail_mail::{FolderMessage, FolderView, MessageId, Uid};
-use cassmail_service::{MailboxSession, MailboxUnavailable, SessionGuard};
-use cassmail_store::folders::OpenFolder;
-use cassmail_store::{ErrorKind, Reason, StoreError};
+use cassmail_mail::{AccountId, FolderMessage, FolderView, MessageId, Uid};
+use cassmail_service::{MailboxSession, SessionGuard};
+use cassmail_store::{ErrorKind, Reason, Store, StoreError};
 use cassmail_wire::Peer;
 
 pub(crate) use self::copy::CopyMode;
+use self::opening::{OpenedFolder, SessionFolders};
 use self::reading::MessageCursor;
 use self::summaries::SummaryBatch;
 use self::upload::RunningUpload;
@@ -42,7 +46,8 @@ pub(crate) struct UserSession {
     /// The messages that could not be sent, until the store remembers them.
     refused: BTreeSet<MessageId>,
     held_bytes: Contribution,
-    inbox_sessions: Contribution,
+    /// The UIDNEXT of the target when its DELETE began.
+    deletion_end: Option<Uid>,
     /// Bytes that were read since other sessions last had their turn.
     unyielded_bytes: usize,
     _session_guard: Option<SessionGuard>,
@@ -54,8 +59,7 @@ pub(crate) struct Mailbox {
     peer: Peer,
     session: MailboxSession,
     account: Arc<SharedAccount>,
-    /// None until the first command that needs it.
-    inbox: Option<Box<dyn OpenFolder>>,
+    folders: SessionFolders,
 }
 
 impl UserSession {
@@ -70,11 +74,11 @@ impl UserSession {
             service,
             peer,
             session,
-            inbox: None,
+            folders: SessionFolders::default(),
         };
         Self {
             held_bytes: Contribution::to(&mailbox.account.held_bytes),
-            inbox_sessions: Contribution::to(&mailbox.account.inbox_sessions),
+            deletion_end: None,
             unyielded_bytes: 0,
             refused: BTreeSet::new(),
             mailbox,
@@ -101,49 +105,6 @@ impl UserSession {
     pub(crate) fn exceeds_share(&mut self, bytes: usize) -> bool {
         self.held_bytes.set(bytes) > limits::HELD_BYTES_SHARE
     }
-
-    /// Returns the view of the INBOX, after opening it if this session has not.
-    pub(crate) async fn open_inbox(&mut self) -> Result<Arc<FolderView>, Refusal> {
-        let mailbox = &mut self.mailbox;
-        if mailbox.inbox.is_some() {
-            return mailbox.refresh().await;
-        }
-
-        let opened = mailbox
-            .service
-            .folders()
-            .open_folder(mailbox.session.inbox());
-        let inbox = opened.await.map_err(|error| mailbox.refusal(&error))?;
-
-        let account = mailbox.session.user().id;
-        let is_imported = |message: &FolderMessage| message.entry.is_imported(account);
-        if inbox.latest().messages().iter().any(is_imported) {
-            let removed = mailbox.session.remove_returned_imports(&mailbox.peer).await;
-            removed.map_err(|MailboxUnavailable| Refusal::TryLater)?;
-            inbox
-                .refresh()
-                .await
-                .map_err(|error| mailbox.refusal(&error))?;
-        }
-
-        if let Err(error) = mailbox.renumber_repaired(&*inbox).await {
-            // The next session tries again; this one needs only a complete view.
-            mailbox.events().store_failed(&error);
-            inbox
-                .refresh()
-                .await
-                .map_err(|error| mailbox.refusal(&error))?;
-        }
-
-        let view = inbox.latest();
-        let sessions = self.inbox_sessions.set(1);
-        if let Err(refusal) = limits::check_sessions(view.messages().len(), sessions) {
-            self.inbox_sessions.set(0);
-            return Err(refusal);
-        }
-        mailbox.inbox = Some(inbox);
-        Ok(view)
-    }
 }
 
 impl Mailbox {
@@ -156,36 +117,55 @@ impl Mailbox {
     }
 
     pub(crate) async fn refresh(&self) -> Result<Arc<FolderView>, Refusal> {
-        self.refresh_messages(&[]).await
+        self.refresh_folder(self.selected()?, &[]).await
     }
 
-    /// Refreshes the view before a change of these messages: their cached flags may be stale.
-    async fn refresh_messages(&self, uids: &[Uid]) -> Result<Arc<FolderView>, Refusal> {
-        let refreshed = self.inbox()?.refresh_messages(uids).await;
+    /// Refreshes a view before a change of these messages: their cached flags may be stale.
+    async fn refresh_folder(
+        &self,
+        folder: &OpenedFolder,
+        uids: &[Uid],
+    ) -> Result<Arc<FolderView>, Refusal> {
+        let refreshed = folder.open.refresh_messages(uids).await;
         refreshed.map_err(|error| before_change(self.refusal(&error)))
     }
 
+    /// Brings a change of this session into the latest view.
+    async fn refresh_after_change(
+        &self,
+        folder: &OpenedFolder,
+    ) -> Result<Arc<FolderView>, Refusal> {
+        self.refresh_folder(folder, &[]).await.map_err(after_change)
+    }
+
     pub(crate) fn latest_view(&self) -> Result<Arc<FolderView>, Refusal> {
-        self.inbox().map(OpenFolder::latest)
+        self.selected().map(OpenedFolder::latest)
     }
 
     pub(crate) fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {
-        self.inbox()
-            .map_or(Poll::Pending, |inbox| inbox.poll_changed(cx))
+        self.selected()
+            .map_or(Poll::Pending, |folder| folder.open.poll_changed(cx))
     }
 
-    /// Brings a change of this session into the latest view.
-    async fn refresh_after_change(&self) -> Result<Arc<FolderView>, Refusal> {
-        self.refresh().await.map_err(after_change)
+    fn selected(&self) -> Result<&OpenedFolder, Refusal> {
+        self.folders.selected.as_deref().ok_or(Refusal::TryLater)
     }
 
-    fn inbox(&self) -> Result<&dyn OpenFolder, Refusal> {
-        self.inbox.as_deref().ok_or(Refusal::TryLater)
+    fn target(&self) -> Result<&OpenedFolder, Refusal> {
+        self.folders.target.as_deref().ok_or(Refusal::TryLater)
     }
 
-    /// A message of the latest view.
+    /// A message of the latest view of the selected folder.
     fn message(&self, uid: Uid) -> Option<FolderMessage> {
-        self.inbox.as_ref()?.latest().get(uid).cloned()
+        self.latest_view().ok()?.get(uid).cloned()
+    }
+
+    fn account_id(&self) -> AccountId {
+        self.session.user().id
+    }
+
+    fn store(&self) -> &dyn Store {
+        self.service.access.store()
     }
 
     /// Reports an error of the store, and returns what the client may know of it.

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use cassmail_imap::ReadRefusal;
-use cassmail_mail::{MaildropEntry, MessageId, Uid};
+use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Uid};
 use cassmail_store::encryption::BodyKey;
 use cassmail_store::{BodyReader, ErrorKind, StoreError, StoreResult};
 
@@ -26,6 +26,7 @@ const MAX_BYTES_PER_TURN: usize = 256 * 1024;
 
 /// Reads a message piece by piece, and fails if it is shorter than it is listed.
 pub(super) struct MessageReader {
+    folder: FolderKey,
     id: MessageId,
     body: Box<dyn BodyReader>,
     /// The bytes that are still to be read.
@@ -33,14 +34,25 @@ pub(super) struct MessageReader {
 }
 
 impl MessageReader {
+    /// Opens a message of the selected folder.
     pub(super) async fn open(
         mailbox: &Mailbox,
         entry: &MaildropEntry,
     ) -> Result<Self, ReadRefusal> {
-        let body = mailbox.session.open_body(entry.id).await;
+        let folder = mailbox.selected().map_err(|_| ReadRefusal::TryLater)?;
+        Self::open_in(mailbox, folder.key, entry).await
+    }
+
+    async fn open_in(
+        mailbox: &Mailbox,
+        folder: FolderKey,
+        entry: &MaildropEntry,
+    ) -> Result<Self, ReadRefusal> {
+        let body = mailbox.store().open(folder, entry.id).await;
         Ok(Self {
+            folder,
             id: entry.id,
-            body: body.map_err(|error| mailbox.read_failed(entry.id, &error))?,
+            body: body.map_err(|error| mailbox.read_failed(folder, entry.id, &error))?,
             rest: 0..entry.size,
         })
     }
@@ -61,7 +73,7 @@ impl MessageReader {
         }
 
         let piece = self.read_piece().await;
-        let piece = piece.map_err(|error| mailbox.read_failed(self.id, &error))?;
+        let piece = piece.map_err(|error| mailbox.read_failed(self.folder, self.id, &error))?;
         if self.rest.is_empty() {
             mailbox.session.note_complete_read(self.id);
         }
@@ -193,7 +205,8 @@ impl Mailbox {
 
         let entry = self.message(uid).ok_or(ReadRefusal::Gone)?.entry;
         if self.session.is_unreadable(entry.id) {
-            Box::pin(self.read_to_end(&entry)).await?;
+            let folder = self.selected().map_err(|_| ReadRefusal::TryLater)?;
+            Box::pin(self.read_to_end(folder.key, &entry)).await?;
         }
         Ok(MessageCursor {
             uid,
@@ -203,16 +216,20 @@ impl Mailbox {
     }
 
     /// Reads a message only to learn whether it can be read.
-    pub(super) async fn read_to_end(&self, entry: &MaildropEntry) -> Result<(), ReadRefusal> {
-        let mut reader = MessageReader::open(self, entry).await?;
+    pub(super) async fn read_to_end(
+        &self,
+        folder: FolderKey,
+        entry: &MaildropEntry,
+    ) -> Result<(), ReadRefusal> {
+        let mut reader = MessageReader::open_in(self, folder, entry).await?;
         while reader.next(self).await?.is_some() {}
         Ok(())
     }
 
-    fn read_failed(&self, id: MessageId, error: &StoreError) -> ReadRefusal {
+    fn read_failed(&self, folder: FolderKey, id: MessageId, error: &StoreError) -> ReadRefusal {
         if error.kind() == ErrorKind::Missing {
             ReadRefusal::Gone
-        } else if self.session.note_failed_read(&self.peer, id, error) {
+        } else if self.session.note_failed_read(&self.peer, folder, id, error) {
             ReadRefusal::Unreadable
         } else {
             ReadRefusal::TryLater

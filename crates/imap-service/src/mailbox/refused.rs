@@ -9,9 +9,9 @@ use std::time::Duration;
 use cassmail_imap::ReadRefusal;
 use cassmail_mail::{FolderView, MaildropEntry, MessageId, UnixTime};
 use cassmail_store::StoreResult;
-use cassmail_store::folders::OpenFolder;
 use cassmail_store::sets::{put_refused_messages, refused_messages};
 
+use super::opening::OpenedFolder;
 use super::{Mailbox, UserSession};
 
 /// A refused message is read again at most this often, however often its owner logs in.
@@ -23,15 +23,15 @@ const RECHECK_TIMEOUT: Duration = Duration::from_secs(3);
 impl UserSession {
     /// Stores which messages this session has refused since the last call.
     pub(crate) async fn save_refusals(&mut self) {
-        if self.refused.is_empty() {
-            return;
-        }
-
         let mailbox = &self.mailbox;
+        let Some(folder) = mailbox.selected().ok().filter(|_| !self.refused.is_empty()) else {
+            return;
+        };
+
         let access = &mailbox.service.access;
         let now = Some(access.clock().wall());
         let changes = self.refused.iter().map(|&id| (id, now)).collect();
-        let saved = put_refused_messages(access.store(), mailbox.session.user().id, changes);
+        let saved = put_refused_messages(access.store(), mailbox.account_id(), folder.key, changes);
         match Box::pin(saved).await {
             Ok(()) => self.refused.clear(),
             Err(error) => mailbox.events().store_failed(&error),
@@ -42,7 +42,7 @@ impl UserSession {
 impl Mailbox {
     /// Renumbers the refused messages that can be read now, and refreshes the folder if there are
     /// any.
-    pub(super) async fn renumber_repaired(&self, inbox: &dyn OpenFolder) -> StoreResult<()> {
+    pub(super) async fn renumber_repaired(&self, folder: &OpenedFolder) -> StoreResult<()> {
         let access = &self.service.access;
         let account = self.session.user().id;
         let now = access.clock().wall();
@@ -51,18 +51,18 @@ impl Mailbox {
         let _turn = self.account.change.lock().await;
 
         // A time in the future was taken from a wrong clock.
-        let mut due = refused_messages(access.store(), account).await?;
+        let mut due = refused_messages(access.store(), account, folder.key).await?;
         due.retain(|_, &mut tried_at| tried_at > now || now.since(tried_at) >= RECHECK_INTERVAL);
         if due.is_empty() {
             return Ok(());
         }
 
-        let listed = take_listed(&mut due, &inbox.latest());
+        let listed = take_listed(&mut due, &folder.latest());
         let mut changes: BTreeMap<_, _> = due.into_keys().map(|gone| (gone, None)).collect();
         let mut repaired = Vec::new();
         let deadline = access.clock().now().after(RECHECK_TIMEOUT);
         for entry in listed {
-            match self.read_to_end(&entry).await {
+            match self.read_to_end(folder.key, &entry).await {
                 Ok(()) => repaired.push(entry.id),
                 Err(ReadRefusal::Unreadable) => _ = changes.insert(entry.id, Some(now)),
                 Err(ReadRefusal::Gone | ReadRefusal::TryLater) => {}
@@ -76,10 +76,10 @@ impl Mailbox {
         changes.extend(repaired.iter().map(|&id| (id, None)));
         if !repaired.is_empty() {
             let folders = self.service.folders();
-            folders.renumber(self.session.inbox(), repaired).await?;
-            inbox.refresh().await?;
+            folders.renumber(folder.key, repaired).await?;
+            folder.open.refresh().await?;
         }
-        put_refused_messages(access.store(), account, changes).await
+        put_refused_messages(access.store(), account, folder.key, changes).await
     }
 }
 

@@ -1,16 +1,16 @@
 //! Whether a mailbox has room for what its owner stores: its quota, the limits of its folder, and
 //! the disk.
 
-use std::sync::atomic::Ordering;
-
 use cassmail_imap::{QuotaResource, QuotaState, Refusal};
-use cassmail_mail::{Flags, FolderView, RejectReason};
+use cassmail_mail::{Flags, RejectReason};
 use cassmail_service::{OwnerQuota, QuotaLimits};
-use cassmail_store::StoreResult;
+use cassmail_store::folders::FolderList;
 use cassmail_store::trash::trash_pages;
+use cassmail_store::{ReadScope, StoreResult};
 use futures_util::TryStreamExt as _;
 
 use super::Mailbox;
+use super::opening::OpenedFolder;
 use crate::limits;
 
 /// Bytes that the rows and the record of a message take on disk, roughly.
@@ -22,6 +22,13 @@ const ASSUMED_MESSAGE_SIZE: u64 = 1024 * 1024;
 /// The bytes that a message of this size takes with its flags.
 pub(super) fn weight(size: u64, flags: &Flags) -> u64 {
     size.saturating_add(flags.keyword_text().len() as u64 + MESSAGE_OVERHEAD)
+}
+
+/// Checks that a folder can take more messages from its owner.
+pub(super) fn check_count(folder: &OpenedFolder, more: usize) -> Result<(), Refusal> {
+    let messages = folder.latest().messages().len() + more;
+    limits::check_messages(messages)?;
+    limits::check_sessions(messages, folder.sessions.sum())
 }
 
 impl Mailbox {
@@ -42,16 +49,6 @@ impl Mailbox {
             .quota()
             .await
             .map_err(|error| self.refusal(&error))
-    }
-
-    /// Checks that the folder can take more messages from its owner.
-    pub(super) fn check_count(&self, view: &FolderView, more: usize) -> Result<(), Refusal> {
-        let messages = view.messages().len() + more;
-        limits::check_messages(messages)?;
-        limits::check_sessions(
-            messages,
-            self.account.inbox_sessions.load(Ordering::Relaxed),
-        )
     }
 
     /// Checks that copies of this [`weight`] leave room on the disk for deliveries.
@@ -92,11 +89,15 @@ impl Mailbox {
     }
 
     async fn weight_of_trash(&self) -> StoreResult<u64> {
-        let mut pages = trash_pages(self.service.access.store(), self.session.inbox());
+        let list = FolderList::read(self.store(), self.account_id(), ReadScope::Local).await?;
+
         let mut total = 0;
-        while let Some(page) = pages.try_next().await? {
-            for entry in page {
-                total += weight(entry.message.size, &entry.attributes.flags);
+        for folder in list.keys() {
+            let mut pages = trash_pages(self.store(), folder);
+            while let Some(page) = pages.try_next().await? {
+                for entry in page {
+                    total += weight(entry.message.size, &entry.attributes.flags);
+                }
             }
         }
         Ok(total)

@@ -47,7 +47,10 @@ impl SummaryBatch {
             return;
         };
 
-        let folder = mailbox.session.inbox();
+        let Ok(folder) = mailbox.selected().map(|folder| folder.key) else {
+            return;
+        };
+
         tokio::spawn(async move {
             if let Some(cache) = service.folders().summary_cache()
                 && let Err(error) = cache.cache_summaries(folder, summaries).await
@@ -102,7 +105,7 @@ impl Mailbox {
             .collect();
 
         let ids = uid_of_id.keys().copied().collect();
-        let found = cache.summaries(self.session.inbox(), ids).await;
+        let found = cache.summaries(self.selected().ok()?.key, ids).await;
         let found = found.unwrap_or_else(|error| {
             tracing::debug!(?error, "could not read summaries, the messages are read");
             BTreeMap::new()

@@ -33,7 +33,7 @@ impl Mailbox {
         };
 
         let ids = messages.iter().map(|message| message.entry.id).collect();
-        let announced = notices.announce_removal(self.session.inbox(), ids, self.service.timeout());
+        let announced = notices.announce_removal(self.selected()?.key, ids, self.service.timeout());
         let undeleted = announced
             .await
             .map_err(|error| before_change(self.refusal(&error)))?;
@@ -54,7 +54,7 @@ impl Mailbox {
         };
 
         let ids = messages.iter().map(|message| message.entry.id).collect();
-        let announced = notices.announced_removals(self.session.inbox(), ids).await;
+        let announced = notices.announced_removals(self.selected()?.key, ids).await;
         let announced = announced.map_err(|error| after_change(self.refusal(&error)))?;
 
         let mut uids: Vec<_> = messages
@@ -63,7 +63,9 @@ impl Mailbox {
             .map(|message| message.uid)
             .collect();
         while !uids.is_empty() {
-            let moved = self.copy_portion(&uids, CopyMode::Move).await;
+            let moved = self
+                .copy_portion(self.selected()?, &uids, CopyMode::Move)
+                .await;
             uids.drain(..moved.map_err(after_change)?.count);
         }
         Ok(())

@@ -8,12 +8,14 @@
 use bytes::Bytes;
 use cassmail_headers::SurrogateSizer;
 use cassmail_imap::{Appended, Refusal, Upload};
-use cassmail_mail::{Attributes, Delivery, MessageId, Owner, ReversePath, Stored};
+use cassmail_mail::{
+    Attributes, Delivery, FolderKey, FolderName, MessageId, Owner, ReversePath, Stored,
+};
 use cassmail_service::Reservation;
 use cassmail_store::MessageWriter;
 use cassmail_telemetry::Outcome;
 
-use super::room::weight;
+use super::room::{check_count, weight};
 use super::{Mailbox, UserSession};
 use crate::limits;
 
@@ -44,11 +46,15 @@ impl RunningUpload {
 }
 
 impl UserSession {
-    pub(crate) async fn begin_upload(&mut self, upload: Upload) -> Result<(), Refusal> {
+    pub(crate) async fn begin_upload(
+        &mut self,
+        name: &FolderName,
+        upload: Upload,
+    ) -> Result<(), Refusal> {
         let flags = &upload.attributes.flags;
-        let view = self.open_inbox().await?;
-        self.mailbox.check_count(&view, 1)?;
-        limits::check_new_keywords(&view, flags)?;
+        let view = self.open_target(name).await?;
+        check_count(self.mailbox.target()?, 1)?;
+        limits::check_new_keywords(&view, [flags])?;
         limits::check_keywords_size(&view, flags.keyword_text().len())?;
         drop(view);
 
@@ -115,15 +121,20 @@ impl Mailbox {
         let room = self.quota().await?.reserve(upload.size).await;
         let room = room.ok_or_else(|| self.over_quota())?;
 
-        let first_new_uid = self.latest_view()?.uid_next();
-        let receipt = self.commit(message, Some(room)).await?;
+        let target = self.target()?;
+        let first_new_uid = target.latest().uid_next();
+        let receipt = self.commit(target.key, message, Some(room)).await?;
 
         // The message is stored, so the client gets its OK also without the UID.
-        let uid = self.refresh().await.ok().and_then(|view| {
-            let mut new = view.messages_from(first_new_uid).iter();
-            let stored = new.find(|message| message.entry.id == receipt.id())?;
-            Some((view.validity(), stored.uid))
-        });
+        let uid = self
+            .refresh_folder(target, &[])
+            .await
+            .ok()
+            .and_then(|view| {
+                let mut new = view.messages_from(first_new_uid).iter();
+                let stored = new.find(|message| message.entry.id == receipt.id())?;
+                Some((view.validity(), stored.uid))
+            });
         Ok(Appended { receipt, uid })
     }
 
@@ -135,14 +146,15 @@ impl Mailbox {
         begun.map_err(|error| self.refusal(&error))
     }
 
-    /// Makes a message durable and lists it in the INBOX.
+    /// Makes a message durable and lists it in a folder.
     pub(super) async fn commit(
         &self,
+        folder: FolderKey,
         message: WrittenMessage,
         room: Option<Reservation>,
     ) -> Result<Stored, Refusal> {
         let owner = Owner {
-            folder: self.session.inbox(),
+            folder,
             recipient: None,
             uidl: None,
             attributes: message.attributes,

@@ -83,7 +83,7 @@ async fn an_imported_message_has_the_date_of_the_old_server() {
 
 #[tokio::test]
 async fn the_next_import_does_not_bring_back_what_was_expunged_or_moved() {
-    for command in ["EXPUNGE", "MOVE 1 INBOX"] {
+    for command in ["EXPUNGE", "MOVE 1 INBOX", "MOVE 1 Archive"] {
         let node = with_imported_message().await;
         let mut imap = node.select_as("ann").await;
 
@@ -92,6 +92,19 @@ async fn the_next_import_does_not_bring_back_what_was_expunged_or_moved() {
 
         assert_eq!(begin_import(&node).await, ImportState::Removed, "{command}");
     }
+}
+
+#[tokio::test]
+async fn an_imported_message_that_is_filed_and_moved_back_stays() {
+    let node = with_imported_message().await;
+    let mut imap = node.select_as("ann").await;
+
+    for command in ["MOVE 1 Archive", "SELECT Archive", "MOVE 1 INBOX"] {
+        imap.ok(command).await;
+    }
+
+    let found = node.select_as("ann").await.ok("SEARCH ALL").await;
+    assert_eq!(found.lines(), ["* SEARCH 1"]);
 }
 
 #[tokio::test]

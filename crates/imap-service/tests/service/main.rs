@@ -4,6 +4,7 @@
 mod connection;
 mod events;
 mod faults;
+mod folders;
 mod idle;
 mod import;
 mod keywords;

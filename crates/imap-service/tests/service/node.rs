@@ -7,8 +7,8 @@ use std::time::Duration;
 use cassmail_faulty_store::{FaultyStore, InjectedFault, Script};
 use cassmail_imap_service::{ImapOptions, ImapService, SpareSpace};
 use cassmail_mail::{
-    AccountId, Address, Attributes, Clock as _, Delivery, IdMinter, ManualClock, NodeId, Owner,
-    ReversePath, Secret, UnixTime,
+    AccountId, Address, Attributes, Clock as _, Delivery, FolderKey, IdMinter, ManualClock, NodeId,
+    Owner, ReversePath, Secret, UnixTime,
 };
 use cassmail_outbound::CpuWork;
 use cassmail_service::administration::accounts::NewPassword;
@@ -177,12 +177,17 @@ impl TestNode {
 
     /// Stores new mail exactly as it is given, without the faults of the script.
     pub(crate) async fn deliver_to(&self, account: AccountId, text: &str) -> StoreResult<()> {
+        self.store_in(account.inbox(), text).await
+    }
+
+    /// Stores mail in any folder, as another node would.
+    pub(crate) async fn store_in(&self, folder: FolderKey, text: &str) -> StoreResult<()> {
         let id = self.services.imap.mint_id();
         let mut writer = self.store.begin(id).await?;
         writer.write(text.to_owned().into()).await?;
 
         let owner = Owner {
-            folder: account.inbox(),
+            folder,
             recipient: None,
             uidl: None,
             attributes: Attributes::of_new_mail(),

@@ -244,3 +244,35 @@ async fn imap_sends_no_text_of_a_message_in_which_pop3_has_found_damage() {
 
     imap.run("FETCH 1 BODY[]").await.assert_no("CORRUPTION");
 }
+
+#[tokio::test]
+async fn damage_in_another_folder_is_remembered_and_reported_until_that_message_is_gone() {
+    let (node, _) = with_large_mail().await;
+    let mut imap = node.select().await;
+    for command in ["MOVE 1:2 Archive", "SELECT Archive"] {
+        imap.ok(command).await;
+    }
+    let reported = async || {
+        node.services
+            .live_status
+            .unreadable_mail()
+            .await
+            .unwrap()
+            .total
+    };
+
+    fail_only(&node, At::Nth(Verb::Next, 3), DAMAGE);
+    assert!(imap.run("FETCH 1:* BODY[]").await.is_cut_off);
+    node.pop3().await;
+    assert_eq!(reported().await, 1);
+
+    let mut imap = node.select().await;
+    imap.ok("SELECT Archive").await;
+    fail_only(&node, At::Nth(Verb::Next, 3), DAMAGE);
+    let reply = imap.run("FETCH 1:* BODY[]").await;
+    assert_eq!(reply.literals(), [message("sound")]);
+
+    imap.ok("STORE 1 FLAGS \\Deleted").await;
+    imap.ok("EXPUNGE").await;
+    assert_eq!(reported().await, 0);
+}

@@ -5,12 +5,19 @@ use super::parser::{Parsed, Parser, is_astring_char};
 
 /// Which folders are listed, and what is said of them.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "options of a command")]
 pub(crate) struct ListRequest {
     /// Stands before each pattern.
     pub(crate) reference: Vec<u8>,
     pub(crate) patterns: Vec<Vec<u8>>,
     /// Whether only folders with a special use are listed.
     pub(crate) selects_special_use: bool,
+    /// Whether only subscribed names are listed, with or without a folder.
+    pub(crate) selects_subscribed: bool,
+    /// Whether a name is also listed for a subscribed one below it that no pattern matches.
+    pub(crate) is_recursive: bool,
+    /// Whether the command has any part of RFC 5258.
+    pub(crate) is_extended: bool,
     /// Whether subscribed folders get the attribute `\Subscribed`.
     pub(crate) returns_subscribed: bool,
 }
@@ -38,7 +45,8 @@ impl Parser<'_> {
         }
 
         // RFC 5258 3: in an extended LIST, an empty pattern does not ask for the separator.
-        if has_selection || has_pattern_list || has_return {
+        request.is_extended = has_selection || has_pattern_list || has_return;
+        if request.is_extended {
             request.patterns.retain(|pattern| !pattern.is_empty());
         }
         Ok(request)
@@ -48,6 +56,8 @@ impl Parser<'_> {
         Ok(ListRequest {
             reference: self.space()?.astring()?,
             patterns: vec![self.space()?.pattern()?],
+            selects_subscribed: true,
+            is_recursive: true,
             ..ListRequest::default()
         })
     }
@@ -58,19 +68,21 @@ impl Parser<'_> {
 
     fn selection_options(&mut self, request: &mut ListRequest) -> Parsed<()> {
         const OPTION: &str = "SUBSCRIBED, REMOTE, RECURSIVEMATCH or SPECIAL-USE";
-        let mut is_recursive = false;
         for option in self.list(|parser| parser.word(OPTION))? {
             match option.as_str() {
-                "SUBSCRIBED" => request.returns_subscribed = true,
+                "SUBSCRIBED" => {
+                    request.selects_subscribed = true;
+                    request.returns_subscribed = true;
+                }
                 "SPECIAL-USE" => request.selects_special_use = true,
-                "RECURSIVEMATCH" => is_recursive = true,
+                "RECURSIVEMATCH" => request.is_recursive = true,
                 "REMOTE" => {}
                 _ => return Err(CommandError::Expected(OPTION)),
             }
         }
 
         // RFC 5258 3.1: it modifies another option.
-        if is_recursive && !request.returns_subscribed {
+        if request.is_recursive && !request.selects_subscribed {
             return Err(CommandError::Expected("SUBSCRIBED with RECURSIVEMATCH"));
         }
         Ok(())

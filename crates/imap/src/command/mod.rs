@@ -7,7 +7,9 @@ mod parser;
 mod search;
 mod sequence_set;
 
-use cassmail_mail::{Attributes, FlagChange, FlagError, Flags, Secret};
+use cassmail_mail::{
+    Attributes, FlagChange, FlagError, Flags, FolderName, FolderNameError, Secret,
+};
 use cassmail_wire::sasl::{self, LoginAttempt};
 
 pub(crate) use self::date::{MONTHS, utc};
@@ -48,21 +50,21 @@ pub(crate) enum LoginCommand {
 /// A command after the login (RFC 3501 6.3).
 #[derive(Debug)]
 pub(crate) enum AccountCommand {
-    Select(FolderName, Access),
-    Create(FolderName),
-    Delete(FolderName),
-    Rename(FolderName),
-    Subscribe(FolderName),
-    Unsubscribe(FolderName),
+    Select(NameArgument, Access),
+    Create(NameArgument),
+    Delete(NameArgument),
+    Rename(NameArgument, NameArgument),
+    Subscribe(NameArgument),
+    Unsubscribe(NameArgument),
     List(ListRequest),
     Lsub(ListRequest),
     Namespace,
-    Status(FolderName, Vec<StatusItem>),
+    Status(NameArgument, Vec<StatusItem>),
     /// The message has not arrived yet.
-    Append(FolderName, Upload),
+    Append(NameArgument, Upload),
     Idle,
     GetQuota(Vec<u8>),
-    GetQuotaRoot(FolderName),
+    GetQuotaRoot(NameArgument),
     SetQuota,
 }
 
@@ -77,8 +79,8 @@ pub(crate) enum SelectedCommand {
     Search(SearchRequest),
     Fetch(SequenceSet, FetchItems),
     Store(SequenceSet, FlagChange, Echo),
-    Copy(SequenceSet, FolderName),
-    Move(SequenceSet, FolderName),
+    Copy(SequenceSet, NameArgument),
+    Move(SequenceSet, NameArgument),
 }
 
 /// Whether a session may change its selected folder.
@@ -95,16 +97,8 @@ pub(crate) enum Echo {
     Silent,
 }
 
-/// The name of a mail folder, as the client wrote it.
-#[derive(Debug)]
-pub(crate) struct FolderName(Vec<u8>);
-
-impl FolderName {
-    /// RFC 3501 5.1: this name alone ignores case.
-    pub(crate) fn is_inbox(&self) -> bool {
-        self.0.eq_ignore_ascii_case(b"INBOX")
-    }
-}
+/// The name of a mail folder. One that no folder can have is refused with NO, not with BAD.
+pub(crate) type NameArgument = Result<FolderName, FolderNameError>;
 
 /// What STATUS can be asked for (RFC 3501 6.3.10, RFC 7889 3.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -215,7 +209,7 @@ impl Parser<'_> {
             "EXAMINE" => Command::Account(Account::Select(self.folder()?, Access::ReadOnly)),
             "CREATE" => Command::Account(Account::Create(self.folder()?)),
             "DELETE" => Command::Account(Account::Delete(self.folder()?)),
-            "RENAME" => Command::Account(self.rename()?),
+            "RENAME" => Command::Account(Account::Rename(self.folder()?, self.folder()?)),
             "SUBSCRIBE" => Command::Account(Account::Subscribe(self.folder()?)),
             "UNSUBSCRIBE" => Command::Account(Account::Unsubscribe(self.folder()?)),
             "LIST" => Command::Account(Account::List(self.list_request()?)),
@@ -258,9 +252,16 @@ impl Parser<'_> {
         })
     }
 
-    /// A space and the name of a folder.
-    fn folder(&mut self) -> Parsed<FolderName> {
-        self.space()?.astring().map(FolderName)
+    /// A space and the name of a folder. A separator at its end only says that the client wants to
+    /// create folders below it (RFC 3501 6.3.3).
+    fn folder(&mut self) -> Parsed<NameArgument> {
+        let written = self.space()?.astring()?;
+        let text = FolderName::decode_text(&written);
+        Ok(text.and_then(|text| {
+            text.strip_suffix(FolderName::SEPARATOR)
+                .unwrap_or(&text)
+                .parse()
+        }))
     }
 
     /// RFC 2971 3.1. What the client says about itself changes nothing.
@@ -287,12 +288,6 @@ impl Parser<'_> {
         Ok(LoginCommand::Login(LoginAttempt::of_password(
             user, password,
         )))
-    }
-
-    fn rename(&mut self) -> Parsed<AccountCommand> {
-        let old_name = self.folder()?;
-        self.folder()?;
-        Ok(AccountCommand::Rename(old_name))
     }
 
     fn status(&mut self) -> Parsed<AccountCommand> {

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use cassmail_mail::FlagError;
+use cassmail_mail::{FlagError, FolderNameError};
 
 use crate::command::CommandError;
 use crate::question::Refusal;
@@ -44,12 +44,12 @@ impl Completion {
         }
     }
 
-    /// Without `[TRYCREATE]`, also for APPEND and COPY: CREATE would fail (RFC 3501 6.3.11).
-    pub(crate) fn no_such_folder() -> Self {
-        Self::no(
-            "NONEXISTENT",
-            "no such folder; this server has only the INBOX",
-        )
+    /// Refuses an APPEND or a COPY, which may succeed after a CREATE (RFC 3501 6.3.11).
+    pub(crate) fn of_target(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::NoSuchFolder => Self::from(refusal).with_code("TRYCREATE"),
+            _ => refusal.into(),
+        }
     }
 
     pub(crate) fn read_only() -> Self {
@@ -94,6 +94,19 @@ impl From<Refusal> for Completion {
                 "the server is out of disk space, try again later",
             ),
             Refusal::AccountGone => Self::no("NONEXISTENT", "the account has been removed"),
+            Refusal::DataCenterAway => Self::no(
+                "UNAVAILABLE",
+                "folders cannot be renamed or deleted while a data center is away, try again later",
+            ),
+            Refusal::NoSuchFolder => Self::no("NONEXISTENT", "no such folder"),
+            Refusal::FolderExists => Self::no("ALREADYEXISTS", "the folder exists"),
+            Refusal::AmbiguousName => Self::no(
+                "INUSE",
+                "several folders had this name, look at their list and try again",
+            ),
+            Refusal::Name(error @ FolderNameError::TooLong) => Self::no("LIMIT", error.to_string()),
+            Refusal::Name(error) => Self::no("CANNOT", error.to_string()),
+            Refusal::Cannot(why) => Self::no("CANNOT", why),
             Refusal::OverQuota => Self::no("OVERQUOTA", "the mailbox is full, remove some mail"),
             Refusal::Unreadable => Self::no(
                 "CORRUPTION",

@@ -6,7 +6,7 @@ mod structure;
 
 use std::fmt::{self, Write as _};
 
-use cassmail_mail::{InternalDate, Uid};
+use cassmail_mail::{FolderName, InternalDate, Uid};
 use cassmail_wire::ConnectionRefusal;
 
 pub(crate) use self::completion::{Completion, Status};
@@ -67,6 +67,17 @@ impl<'a> Output<'a> {
         }
         self.bytes.push(b'"');
         self
+    }
+
+    /// Writes the name of a folder in modified UTF-7 (RFC 3501 5.1.3).
+    pub(crate) fn folder_name(&mut self, name: &FolderName) -> &mut Self {
+        let encoded = name.to_utf7();
+        let is_word = encoded.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        if is_word && !encoded.eq_ignore_ascii_case("NIL") {
+            self.text(encoded)
+        } else {
+            self.string(encoded.as_bytes())
+        }
     }
 
     /// Writes a string, or NIL.

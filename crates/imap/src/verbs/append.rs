@@ -2,8 +2,10 @@
 //!
 //! Any text is accepted, however malformed: Outlook deletes the source of a move despite a NO.
 
+use cassmail_mail::FolderName;
+
 use super::messages;
-use crate::command::{CommandError, FolderName};
+use crate::command::CommandError;
 use crate::job::{Context, Line, Next, ask};
 use crate::note::Note;
 use crate::question::{Answer, Appended, Question, Upload};
@@ -11,11 +13,8 @@ use crate::response::Completion;
 use crate::tally::count;
 
 /// Refuses what it can before the client sends the message.
-pub(super) fn append(name: &FolderName, upload: Upload, context: &mut Context<'_>) -> Next {
+pub(super) fn append(name: FolderName, upload: Upload, context: &mut Context<'_>) -> Next {
     let max_size = context.options.max_message_size;
-    if !name.is_inbox() {
-        return Next::Done(Completion::no_such_folder());
-    }
     if upload.size == 0 {
         // RFC 3502 6.3.11: that is how a client cancels.
         return Next::Done(Completion::no("CANNOT", "the message is empty"));
@@ -28,11 +27,11 @@ pub(super) fn append(name: &FolderName, upload: Upload, context: &mut Context<'_
     }
 
     ask!(
-        Question::BeginUpload(upload),
+        Question::BeginUpload(name, upload),
         |Answer::UploadBegun(begun), _| {
             match begun {
                 Ok(()) => Next::Upload(Box::new(|rest, _| commit(rest))),
-                Err(refusal) => Next::refused(refusal),
+                Err(refusal) => Next::target_refused(refusal),
             }
         }
     )

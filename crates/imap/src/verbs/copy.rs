@@ -5,10 +5,10 @@
 
 use std::collections::VecDeque;
 
-use cassmail_mail::{Uid, UidValidity};
+use cassmail_mail::{FolderName, Uid, UidValidity};
 
 use super::messages::{self, LastMessage};
-use crate::command::{FolderName, Numbering, SequenceSet};
+use crate::command::{Numbering, SequenceSet};
 use crate::job::{Context, Next, ask};
 use crate::question::{Answer, CopiedPortion, Question, Refusal, UidPair};
 use crate::response::{Completion, uid_set};
@@ -32,11 +32,16 @@ struct Transfer {
     validity: Option<UidValidity>,
 }
 
-pub(super) fn begin(mode: Mode, set: SequenceSet, target: &FolderName) -> Next {
-    if !target.is_inbox() {
-        return Next::Done(Completion::no_such_folder());
-    }
+pub(super) fn begin(mode: Mode, set: SequenceSet, target: FolderName) -> Next {
+    ask!(
+        Question::OpenTarget(target),
+        |Answer::Outcome(opened), _| {
+            opened.map_or_else(Next::target_refused, |()| choose_messages(mode, set))
+        }
+    )
+}
 
+fn choose_messages(mode: Mode, set: SequenceSet) -> Next {
     let numbering = set.numbering;
     messages::begin(set, LastMessage::Known, move |positions, view, context| {
         let known = &context.state.known;

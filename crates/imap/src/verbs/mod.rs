@@ -5,7 +5,8 @@
 //! | any | CAPABILITY, ID, LOGOUT, NOOP | here |
 //! | before the login | STARTTLS, LOGIN, AUTHENTICATE | `login.rs` |
 //! | after the login | SELECT, EXAMINE, STATUS | `select.rs` |
-//! | | LIST, LSUB, NAMESPACE, CREATE, DELETE, RENAME, SUBSCRIBE, UNSUBSCRIBE | `folders.rs` |
+//! | | LIST, LSUB | `list/` |
+//! | | NAMESPACE, CREATE, DELETE, RENAME, SUBSCRIBE, UNSUBSCRIBE | `folders.rs` |
 //! | | APPEND; IDLE; the commands of QUOTA | `append.rs`; `idle.rs`; `quota.rs` |
 //! | selected | FETCH; SEARCH; STORE | `fetch/`; `search.rs`; `store.rs` |
 //! | | EXPUNGE, CLOSE; COPY, MOVE; CHECK, UNSELECT | `expunge.rs`; `copy.rs`; here |
@@ -19,6 +20,7 @@ mod expunge;
 mod fetch;
 mod folders;
 mod idle;
+mod list;
 mod login;
 mod messages;
 mod quota;
@@ -26,15 +28,17 @@ mod search;
 mod select;
 mod store;
 
+use cassmail_mail::FolderName;
 use cassmail_wire::CloseReason;
 
 pub(crate) use self::fetch::OpenMessage;
 use crate::capability::capabilities;
 use crate::command::{
-    Access, AccountCommand, AnyCommand, Command, CommandError, LoginCommand, SelectedCommand,
+    Access, AccountCommand, AnyCommand, Command, CommandError, LoginCommand, NameArgument,
+    SelectedCommand,
 };
 use crate::job::{Context, Next, ask};
-use crate::question::{Answer, Question};
+use crate::question::{Answer, FolderChange, Question, Refusal};
 use crate::response::Completion;
 
 /// Begins a command, if the state of the session allows it.
@@ -93,20 +97,24 @@ fn before_login(command: LoginCommand, context: &mut Context<'_>) -> Next {
 
 fn after_login(command: AccountCommand, context: &mut Context<'_>) -> Next {
     match command {
-        AccountCommand::Select(name, access) => select::select(&name, access, context),
-        AccountCommand::Status(name, items) => select::status(&name, items),
-        AccountCommand::Create(name) => folders::create(&name),
-        AccountCommand::Delete(name) => folders::refuse(&name, "the INBOX cannot be deleted"),
-        AccountCommand::Rename(name) => folders::refuse(&name, "the INBOX cannot be renamed"),
-        AccountCommand::Subscribe(name) => folders::subscribe(&name),
-        AccountCommand::Unsubscribe(name) => folders::refuse(&name, "the INBOX stays subscribed"),
-        AccountCommand::List(request) => folders::list(&request, context),
-        AccountCommand::Lsub(request) => folders::lsub(&request, context),
+        AccountCommand::Select(name, access) => select::select(name, access, context),
+        AccountCommand::Status(name, items) => with_name(name, |name| select::status(name, items)),
+        AccountCommand::Create(name) => change(name, FolderChange::Create),
+        AccountCommand::Delete(name) => with_name(name, folders::delete),
+        AccountCommand::Rename(from, to) => with_name(from, |from| {
+            change(to, |to| FolderChange::Rename { from, to })
+        }),
+        AccountCommand::Subscribe(name) => change(name, FolderChange::Subscribe),
+        AccountCommand::Unsubscribe(name) => change(name, FolderChange::Unsubscribe),
+        AccountCommand::List(request) => list::list(list::Verb::List, request, context),
+        AccountCommand::Lsub(request) => list::list(list::Verb::Lsub, request, context),
         AccountCommand::Namespace => folders::namespace(context),
-        AccountCommand::Append(name, upload) => append::append(&name, upload, context),
+        AccountCommand::Append(name, upload) => {
+            with_name(name, |name| append::append(name, upload, context))
+        }
         AccountCommand::Idle => idle::idle(context),
         AccountCommand::GetQuota(root) => quota::get_quota(&root),
-        AccountCommand::GetQuotaRoot(name) => quota::get_quota_root(&name),
+        AccountCommand::GetQuotaRoot(name) => with_name(name, quota::get_quota_root),
         AccountCommand::SetQuota => quota::set_quota(),
     }
 }
@@ -125,9 +133,20 @@ fn in_folder(command: SelectedCommand, access: Access, context: &mut Context<'_>
         (Close, Access::ReadWrite) => expunge::close(),
         (Expunge(set), Access::ReadWrite) => expunge::expunge(set),
         (Store(set, change, echo), Access::ReadWrite) => store::store(set, change, echo),
-        (Move(set, name), Access::ReadWrite) => copy::begin(copy::Mode::Move, set, &name),
-        (Copy(set, name), _) => copy::begin(copy::Mode::Copy, set, &name),
+        (Move(set, name), Access::ReadWrite) => {
+            with_name(name, |name| copy::begin(copy::Mode::Move, set, name))
+        }
+        (Copy(set, name), _) => with_name(name, |name| copy::begin(copy::Mode::Copy, set, name)),
         (Fetch(set, items), _) => fetch::fetch(set, items, access),
         (Search(request), _) => search::search(request),
     }
+}
+
+/// Refuses a name that no folder can have.
+fn with_name(name: NameArgument, then: impl FnOnce(FolderName) -> Next) -> Next {
+    name.map_or_else(|error| Next::refused(Refusal::Name(error)), then)
+}
+
+fn change(name: NameArgument, change: impl FnOnce(FolderName) -> FolderChange) -> Next {
+    with_name(name, |name| folders::change(change(name)))
 }

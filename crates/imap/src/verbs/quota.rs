@@ -1,7 +1,8 @@
 //! The commands of QUOTA (RFC 2087 4). The whole mailbox is one root, with an empty name
 //! (RFC 2087 3).
 
-use crate::command::FolderName;
+use cassmail_mail::FolderName;
+
 use crate::job::{Context, Next, ask};
 use crate::question::{Answer, Question, QuotaResource, QuotaState};
 use crate::response::Completion;
@@ -23,18 +24,14 @@ pub(super) fn get_quota(root: &[u8]) -> Next {
 }
 
 /// RFC 2087 4.3, 5.2.
-pub(super) fn get_quota_root(name: &FolderName) -> Next {
-    if !name.is_inbox() {
-        return Next::Done(Completion::no_such_folder());
-    }
-
-    ask_for_resources(|resources, context| match resources {
-        Some(resources) => {
-            context.output.line("* QUOTAROOT INBOX \"\"");
+pub(super) fn get_quota_root(name: FolderName) -> Next {
+    ask_for_resources(move |resources, context| {
+        let output = context.output.text("* QUOTAROOT ").folder_name(&name);
+        if let Some(resources) = resources {
+            output.line(" \"\"");
             write_quota(&resources, context)
-        }
-        None => {
-            context.output.line("* QUOTAROOT INBOX");
+        } else {
+            output.end_line();
             Next::ok("the mailbox has no quota")
         }
     })

@@ -1,22 +1,23 @@
 //! SELECT, EXAMINE and STATUS (RFC 3501 6.3.1, 6.3.2, 6.3.10), and UNSELECT (RFC 3691 2).
 
-use cassmail_mail::{FolderMessage, FolderView, SystemFlag};
+use cassmail_mail::{FolderMessage, FolderName, FolderView, SystemFlag};
 
 use super::messages;
-use crate::command::{Access, FolderName, StatusItem};
+use crate::command::{Access, NameArgument, StatusItem};
 use crate::job::{Context, Next, ask, ask_for_view};
-use crate::question::{Answer, Question};
+use crate::question::{Answer, Question, Refusal};
 use crate::response::{Completion, Output};
 use crate::selected::{KnownMessages, number_of};
 
 /// The former selection ends, also if the new one fails.
-pub(super) fn select(name: &FolderName, access: Access, context: &mut Context<'_>) -> Next {
-    if !name.is_inbox() {
-        return unselect(Completion::no_such_folder(), context);
-    }
+pub(super) fn select(name: NameArgument, access: Access, context: &mut Context<'_>) -> Next {
+    let name = match name {
+        Ok(name) => name,
+        Err(error) => return unselect(Refusal::Name(error).into(), context),
+    };
 
     forget_selection(context);
-    ask_for_view(Question::Select, move |view, context| {
+    ask_for_view(Question::Select(name), move |view, context| {
         context.state.access = Some(access);
         context.state.known = KnownMessages::select(view, access, &mut context.output);
         describe(view, &mut context.output);
@@ -35,12 +36,8 @@ pub(super) fn unselect(completion: Completion, context: &mut Context<'_>) -> Nex
 }
 
 /// RFC 3501 7.2.4.
-pub(super) fn status(name: &FolderName, items: Vec<StatusItem>) -> Next {
-    if !name.is_inbox() {
-        return Next::Done(Completion::no_such_folder());
-    }
-
-    ask_for_view(Question::Status, move |view, context| {
+pub(super) fn status(name: FolderName, items: Vec<StatusItem>) -> Next {
+    ask_for_view(Question::Status(name.clone()), move |view, context| {
         let messages = view.messages();
         let value = |item| match item {
             StatusItem::Messages => messages.len() as u64,
@@ -57,7 +54,9 @@ pub(super) fn status(name: &FolderName, items: Vec<StatusItem>) -> Next {
 
         context
             .output
-            .line(format_args!("* STATUS INBOX ({values})"));
+            .text("* STATUS ")
+            .folder_name(&name)
+            .line(format_args!(" ({values})"));
 
         // RFC 3501 5.2: a change of the selected folder is announced once it has been seen.
         messages::end_in_any_state(Completion::ok("status sent"), context)

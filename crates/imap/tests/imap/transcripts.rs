@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_imap::{
-    Answer, ClearTextLogin, FolderLimit, LoginRefusal, Note, Options, Question, QuotaResource,
-    ReadRefusal, Refusal, Session, TlsOffer,
+    Answer, ClearTextLogin, FolderChange, FolderLimit, LoginRefusal, Note, Options, Question,
+    QuotaResource, ReadRefusal, Refusal, Session, TlsOffer,
 };
 use cassmail_mail::{FlagChange, Flags, Moment, Uid};
 use cassmail_transcript::{Scripted, check_folder, proof_text, tls_parameters};
@@ -118,8 +118,19 @@ impl Scripted for World {
                 format!("login {} {}", attempt.user, proof_text(&attempt.proof))
             }
             Question::Admit => "admit".to_owned(),
-            Question::Status => "status".to_owned(),
-            Question::Select => "select".to_owned(),
+            Question::Folders => "folders".to_owned(),
+            Question::Subscriptions => "subscriptions".to_owned(),
+            Question::ChangeFolders(change) => match change {
+                FolderChange::Create(name) => format!("create {name}"),
+                FolderChange::Rename { from, to } => format!("rename {from} to {to}"),
+                FolderChange::Subscribe(name) => format!("subscribe {name}"),
+                FolderChange::Unsubscribe(name) => format!("unsubscribe {name}"),
+            },
+            Question::BeginDeletion(name) => format!("delete {name}"),
+            Question::DeletePortion => "delete portion".to_owned(),
+            Question::OpenTarget(name) => format!("target {name}"),
+            Question::Status(_) => "status".to_owned(),
+            Question::Select(_) => "select".to_owned(),
             Question::Unselect => "unselect".to_owned(),
             Question::Refresh => "refresh".to_owned(),
             Question::LatestView => "latest".to_owned(),
@@ -139,7 +150,7 @@ impl Scripted for World {
                 let copies: Vec<_> = pairs.iter().map(|pair| pair.copy).collect();
                 format!("withdraw {}", list(&copies))
             }
-            Question::BeginUpload(upload) => format!("upload {}", upload.size),
+            Question::BeginUpload(_, upload) => format!("upload {}", upload.size),
             Question::CommitUpload => "commit".to_owned(),
             Question::CancelUpload => "cancel".to_owned(),
             Question::Quota => "quota".to_owned(),
@@ -216,9 +227,14 @@ fn refusal(word: &str, question: &Question) -> Option<Answer> {
         Question::ChangeFlags(..) => Answer::FlagsChanged(Err(other?)),
         Question::Expunge(_) => Answer::Removed(Err(other?)),
         Question::Copy(_) | Question::Move(_) => Answer::Copied(Err(other?)),
-        Question::BeginUpload(_) => Answer::UploadBegun(Err(other?)),
+        Question::BeginUpload(..) => Answer::UploadBegun(Err(other?)),
         Question::CommitUpload => Answer::Appended(Err(other?)),
         Question::Quota => Answer::Quota(Err(other?)),
+        Question::Folders | Question::Subscriptions => Answer::Names(Err(other?)),
+        Question::ChangeFolders(_) | Question::BeginDeletion(_) | Question::OpenTarget(_) => {
+            Answer::Outcome(Err(other?))
+        }
+        Question::DeletePortion => Answer::Deleted(Err(other?)),
         _ => Answer::View(Err(other?)),
     })
 }

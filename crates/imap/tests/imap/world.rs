@@ -7,12 +7,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_headers::mime::{SearchFindings, SearchTerms, Summary, TextSearch};
+use cassmail_imap::Refusal::{self, FolderExists, NoSuchFolder};
 use cassmail_imap::{
-    Answer, Appended, CopiedPortion, LoginRefusal, Question, QuotaState, ReadRefusal, UidPair,
+    Answer, Appended, CopiedPortion, FolderChange, LoginRefusal, Question, QuotaState, ReadRefusal,
+    UidPair,
 };
 use cassmail_mail::{
-    Attributes, FlagChange, FolderMessage, FolderView, MaildropEntry, MessageId, Removed, Stored,
-    SystemFlag, Uid, UidValidity, UnixTime,
+    Attributes, FlagChange, FolderMessage, FolderName, FolderView, MaildropEntry, MessageId,
+    Removed, Stored, SystemFlag, Uid, UidValidity, UnixTime,
 };
 use cassmail_transcript::Accounts;
 
@@ -28,6 +30,9 @@ const ACCOUNTS: Accounts = Accounts {
 
 /// The INBOX of bob, whose password is `sesame`.
 pub(crate) struct World {
+    /// Each of these names opens the one folder.
+    folders: BTreeSet<FolderName>,
+    subscriptions: BTreeSet<FolderName>,
     pub(crate) view: Arc<FolderView>,
     texts: BTreeMap<Uid, Bytes>,
     upload: Option<(Attributes, Vec<u8>)>,
@@ -45,6 +50,8 @@ pub(crate) struct World {
 impl World {
     pub(crate) fn new() -> Self {
         Self {
+            folders: [FolderName::inbox()].into(),
+            subscriptions: [FolderName::inbox()].into(),
             view: Arc::new(FolderView::new(VALIDITY)),
             texts: BTreeMap::new(),
             upload: None,
@@ -97,8 +104,23 @@ impl World {
                 Answer::LogIn(success.ok_or(LoginRefusal::Wrong))
             }
             Question::Admit => Answer::Admitted(Ok(())),
-            Question::Status
-            | Question::Select
+
+            Question::Folders => Answer::Names(Ok(self.folders.clone())),
+            Question::Subscriptions => Answer::Names(Ok(self.subscriptions.clone())),
+            Question::ChangeFolders(change) => Answer::Outcome(self.change_names(change)),
+            Question::BeginDeletion(name) => {
+                Answer::Outcome(self.folders.take(&name).map(drop).ok_or(NoSuchFolder))
+            }
+            Question::DeletePortion => Answer::Deleted(Ok(true)),
+            Question::OpenTarget(name) => {
+                Answer::Outcome(self.folders.get(&name).map(drop).ok_or(NoSuchFolder))
+            }
+            Question::Status(name) | Question::Select(name) if !self.folders.contains(&name) => {
+                Answer::View(Err(NoSuchFolder))
+            }
+
+            Question::Status(_)
+            | Question::Select(_)
             | Question::Refresh
             | Question::LatestView
             | Question::NextPortion => Answer::View(Ok(Arc::clone(&self.view))),
@@ -131,7 +153,10 @@ impl World {
                 self.remove(&pairs.iter().map(|pair| pair.copy).collect::<Vec<_>>());
                 Answer::Done
             }
-            Question::BeginUpload(upload) => {
+            Question::BeginUpload(name, _) if !self.folders.contains(&name) => {
+                Answer::UploadBegun(Err(NoSuchFolder))
+            }
+            Question::BeginUpload(_, upload) => {
                 self.upload = Some((upload.attributes, Vec::new()));
                 Answer::UploadBegun(Ok(()))
             }
@@ -146,6 +171,20 @@ impl World {
             Question::Quota => Answer::Quota(Ok(self.quota)),
             Question::Unselect | Question::CloseMessage | Question::CancelUpload => Answer::Done,
         }
+    }
+
+    fn change_names(&mut self, change: FolderChange) -> Result<(), Refusal> {
+        match change {
+            FolderChange::Create(name) if self.folders.contains(&name) => return Err(FolderExists),
+            FolderChange::Create(name) => self.folders.insert(name),
+            FolderChange::Rename { from, to } => {
+                self.folders.take(&from).ok_or(NoSuchFolder)?;
+                self.folders.insert(to)
+            }
+            FolderChange::Subscribe(name) => self.subscriptions.insert(name),
+            FolderChange::Unsubscribe(name) => self.subscriptions.remove(&name),
+        };
+        Ok(())
     }
 
     fn add(&mut self, text: Bytes, attributes: Attributes) -> Uid {

@@ -1,7 +1,7 @@
 //! The reasons for which a change is refused, with the texts that administrators see.
 
 use cassmail_dns::{DnsFailure, LookupError};
-use cassmail_mail::{Address, Domain, EntryId, MessageId, Uidl};
+use cassmail_mail::{Address, Domain, EntryId, FolderName, MessageId, Uidl};
 use cassmail_store::{ErrorKind, Reason, StoreError};
 
 use super::accounts::MAX_APP_PASSWORDS;
@@ -64,6 +64,16 @@ pub enum AdministrationError {
         "message {1} does not exist in the mailbox of {0}; list all with: cassmail mailbox list {0}"
     )]
     NoSuchMessage(Address, MessageId),
+    /// The account has no folder with this name.
+    #[error(
+        "folder {name:?} does not exist in the mailbox of {0}; list all with: cassmail mailbox \
+         folders {0}",
+        name = .1.as_str()
+    )]
+    NoSuchFolder(Address, FolderName),
+    /// An export would lack mail that has gone to a folder which it had passed.
+    #[error("mail was moved between folders during the export; run it again")]
+    MovedDuringExport,
     /// The trash of this account has no such message.
     #[error("message {1} is not in the trash of {0}, or no longer")]
     NotInTrash(Address, MessageId),

@@ -1,8 +1,8 @@
 //! Restores messages from the trash. The originals stay in the trash until they expire.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cassmail_mail::{Address, MessageId, UnixTime};
+use cassmail_mail::{Address, FolderName, MessageId, UnixTime};
 use cassmail_store::Usage;
 use cassmail_store::encryption::KeyId;
 use cassmail_store::trash::trash_pages;
@@ -11,6 +11,7 @@ use futures_util::TryStreamExt as _;
 use super::restore::SavedMail;
 use super::{Importer, RestoreOutcome, RestoreRequest};
 use crate::administration::{AdminResult, AdministrationError};
+use crate::mailbox::FiledMessage;
 use crate::policy::quota::Fullness;
 
 /// Which messages of the trash are restored.
@@ -29,6 +30,8 @@ pub struct TrashRestore {
 pub struct TrashRestoreReport {
     /// How many messages were restored now, or would be without a dry run.
     pub restored: u64,
+    /// How many of them each folder besides the INBOX gets.
+    pub folders: BTreeMap<FolderName, u64>,
     /// Bytes that the restored copies take.
     pub octets: u64,
     /// How many messages the mailbox already has from an earlier restore.
@@ -44,7 +47,8 @@ pub struct TrashRestoreReport {
 }
 
 impl Importer {
-    /// Restores messages as new mail. If one of the IDs is not in the trash, none is restored.
+    /// Restores messages as new mail of their folders. If one of the IDs is in the trash of no
+    /// folder, none is restored.
     pub async fn restore_trash(
         &self,
         address: &Address,
@@ -54,30 +58,33 @@ impl Importer {
         let before = self.administration.quota(address).await?.quota_usage;
         let store = &*self.administration.store;
 
-        let inbox = account.inbox();
-        let mut pages = trash_pages(store, inbox);
+        let folders = self.administration.folder_list(account).await?;
         let mut entries = Vec::new();
         let mut missing_ids = selection.ids.clone();
-        while let Some(mut page) = pages.try_next().await? {
-            page.retain(|entry| selection.ids.is_empty() || missing_ids.remove(&entry.key.id));
-            page.retain(|entry| entry.times.removed_at >= selection.since);
-            entries.append(&mut page);
+        for folder in folders.keys() {
+            let mut pages = trash_pages(store, folder);
+            while let Some(mut page) = pages.try_next().await? {
+                page.retain(|entry| selection.ids.is_empty() || missing_ids.remove(&entry.key.id));
+                page.retain(|entry| entry.times.removed_at >= selection.since);
+                entries.extend(page.into_iter().map(|entry| (folder, entry)));
+            }
         }
         if let Some(&id) = missing_ids.first() {
             return Err(AdministrationError::NotInTrash(address.clone(), id));
         }
 
-        entries.sort_by_key(|entry| entry.key.id);
-        let (keys, messages, attributes): (Vec<_>, Vec<_>, Vec<_>) = entries
+        entries.sort_by_key(|(_, entry)| entry.key.id);
+        let (keys, messages): (Vec<_>, Vec<_>) = entries
             .into_iter()
-            .map(|entry| (entry.key, entry.message, entry.attributes))
+            .map(|(folder, entry)| (entry.key, FiledMessage::of_trash(folder, entry)))
             .collect();
         let source = SavedMail {
             store,
-            entries: &messages,
-            attributes: &attributes,
+            folders: &folders,
+            messages: &messages,
+            others: &[],
         };
-        let open = |index: usize| store.open_trashed(inbox, keys[index]);
+        let open = |index: usize| store.open_trashed(messages[index].folder, keys[index]);
         let request = RestoreRequest {
             again: true,
             is_dry_run: selection.is_dry_run,
@@ -86,11 +93,15 @@ impl Importer {
         let outcomes = self.restore_from(address, source, &open, &request).await?;
 
         let mut report = TrashRestoreReport::default();
-        for (message, outcome) in messages.iter().zip(outcomes) {
+        for (message, (outcome, folder)) in messages.iter().map(|filed| &filed.entry).zip(outcomes)
+        {
             match outcome {
                 RestoreOutcome::Restored => {
                     report.restored += 1;
                     report.octets += message.size;
+                    if let Some(name) = folder {
+                        *report.folders.entry(name).or_default() += 1;
+                    }
                 }
                 RestoreOutcome::Present => report.present += 1,
                 RestoreOutcome::Gone => report.gone.push(message.id),

@@ -15,6 +15,7 @@ mod matching;
 mod order;
 mod repair;
 mod restore;
+mod restored_folders;
 mod source;
 mod target;
 mod verification;

@@ -3,12 +3,15 @@
 //! The copy gets the unique ID of the damaged message, so a mail program fetches it only if it does
 //! not have it. The damaged message is removed last. Until then, listings hide the copy behind it.
 
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, UnixTime};
+use std::collections::BTreeMap;
+
+use cassmail_mail::{Address, MaildropEntry, MessageId, UnixTime};
 use cassmail_store::{ErrorKind, StoreError};
 
 use super::Importer;
 use crate::administration::AdminResult;
-use crate::mailbox::Removal;
+use crate::administration::mail::FoundFolder;
+use crate::mailbox::{FiledMessage, Removal};
 use crate::trial_read::read_to_end;
 
 /// The time of receipt for the copy of a damaged message. It is later than that of the damaged
@@ -20,12 +23,11 @@ pub(super) fn replacement_time(damaged: MessageId, now: UnixTime) -> UnixTime {
 
 impl Importer {
     /// Reads a listed message to its end. One that lacks its key is not damaged.
-    pub(super) async fn is_damaged(
-        &self,
-        account: AccountId,
-        entry: &MaildropEntry,
-    ) -> AdminResult<bool> {
-        let open = self.administration.store.open(account.inbox(), entry.id);
+    pub(super) async fn is_damaged(&self, message: &FiledMessage) -> AdminResult<bool> {
+        let open = self
+            .administration
+            .store
+            .open(message.folder, message.entry.id);
         let Err(error) = read_to_end(open).await else {
             return Ok(false);
         };
@@ -43,13 +45,30 @@ impl Importer {
     pub(super) async fn remove_replaced(
         &self,
         address: &Address,
-        account: AccountId,
+        replaced: &[&FiledMessage],
+    ) -> AdminResult<()> {
+        let mut by_folder = BTreeMap::<_, Vec<_>>::new();
+        for message in replaced {
+            by_folder
+                .entry(message.folder)
+                .or_default()
+                .push(&message.entry);
+        }
+
+        for (key, entries) in by_folder {
+            let inbox = self.administration.open_path(address.into()).await?;
+            self.remove_replaced_in(FoundFolder { key, ..inbox }, &entries)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn remove_replaced_in(
+        &self,
+        folder: FoundFolder,
         replaced: &[&MaildropEntry],
     ) -> AdminResult<()> {
-        if replaced.is_empty() {
-            return Ok(());
-        }
-        let entries = self.administration.store.list(account.inbox()).await?;
+        let entries = self.administration.store.list(folder.key).await?;
 
         let mut ids = Vec::new();
         for damaged in replaced {
@@ -71,7 +90,7 @@ impl Importer {
 
         // A permanent removal would also apply to the copies, which have the same unique IDs.
         self.administration
-            .remove_listed(address, ids, Removal::Withdrawal)
+            .remove_found(folder, ids, Removal::Withdrawal)
             .await
             .map(drop)
     }

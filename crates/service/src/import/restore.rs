@@ -3,15 +3,18 @@
 //! A restored message is imported as new mail. Its unique ID is a new one, so that mail programs
 //! fetch it, and is derived from the previous one, so that a restore from any backup finds it.
 //! Only the copy of a damaged message keeps its unique ID (`repair.rs`).
+//!
+//! Each message returns to its folder (`restored_folders.rs`), unless it was only moved to another.
 
 use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{
-    AccountId, Address, Attributes, FlagChange, MaildropEntry, MessageId, SurrogateSize,
-    SystemFlag, Uidl, UnixTime,
+    AccountId, Address, Attributes, FlagChange, FolderKey, FolderName, MaildropEntry, MessageId,
+    SurrogateSize, SystemFlag, Uidl, UnixTime,
 };
 use cassmail_store::directory::AddressEntry;
 use cassmail_store::encryption::{KeyId, KeyState, Keyring};
+use cassmail_store::folders::FolderList;
 use cassmail_store::sets::{ImportDigest, ImportedMessages};
 use cassmail_store::trash::trash_pages;
 use cassmail_store::{
@@ -21,10 +24,13 @@ use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 
 use super::repair::replacement_time;
+use super::restored_folders::RestoredFolders;
 use super::{ImportWriter, Importer};
 use crate::administration::mail::MessageSummary;
 use crate::administration::{AdminResult, AdministrationError};
-use crate::mailbox::{import_digest, list_backup};
+use crate::mailbox::{
+    FiledMessage, import_digest, list_backup, list_other_folders, with_attributes,
+};
 use crate::trial_read::{read_first_piece, read_to_end};
 
 /// Messages that are made durable at once.
@@ -53,6 +59,8 @@ pub struct BackupMessage {
     pub summary: MessageSummary,
     /// What became of it.
     pub outcome: RestoreOutcome,
+    /// The folder into which it is restored; none for the INBOX.
+    pub folder: Option<FolderName>,
 }
 
 /// What became of a message of a backup.
@@ -76,9 +84,10 @@ pub enum RestoreOutcome {
 
 /// A message of the source that the mailbox lacks, or has only damaged.
 struct WantedMessage<'a> {
+    folder: FolderKey,
     unique_id: Uidl,
     /// The damaged message of the mailbox that it replaces.
-    replaces: Option<&'a MaildropEntry>,
+    replaces: Option<&'a FiledMessage>,
     /// The places of the message and of its copies in the source, oldest first.
     places: Vec<usize>,
 }
@@ -93,39 +102,42 @@ impl Importer {
         request: &RestoreRequest,
     ) -> AdminResult<Vec<BackupMessage>> {
         let account = self.account_in(backup, address, request).await?;
-        let inbox = account.inbox();
-        let mut saved = list_backup(backup, account, inbox).await?;
+        let folders = FolderList::read(backup, account, ReadScope::Local).await?;
+
+        let mut saved = Vec::new();
         let mut trashed = HashMap::new();
-        if request.with_trash {
-            for entry in trash_pages(backup, inbox).try_concat().await? {
-                trashed.insert(entry.key.id, (entry.key, entry.attributes));
-                saved.push(entry.message);
+        for folder in folders.keys() {
+            let entries = list_backup(backup, account, folder).await?;
+            saved.extend(with_attributes(backup, folder, entries).await?);
+            if request.with_trash {
+                for entry in trash_pages(backup, folder).try_concat().await? {
+                    trashed.insert((folder, entry.key.id), entry.key);
+                    saved.push(FiledMessage::of_trash(folder, entry));
+                }
             }
-            saved.sort_by_key(|entry| entry.id);
         }
-        let saved = selected(saved, &request.ids)?;
-        let open = |place: usize| match trashed.get(&saved[place].id) {
-            Some(&(key, _)) => backup.open_trashed(inbox, key),
-            None => backup.open(inbox, saved[place].id),
+        saved.sort_by_key(|message| message.entry.id);
+
+        let (saved, others) = selected(saved, &request.ids)?;
+        let open = |place: usize| {
+            let FiledMessage { folder, entry, .. } = &saved[place];
+            match trashed.get(&(*folder, entry.id)) {
+                Some(&key) => backup.open_trashed(*folder, key),
+                None => backup.open(*folder, entry.id),
+            }
         };
-        let mut attributes = Vec::new();
-        for entry in &saved {
-            attributes.push(match (trashed.get(&entry.id), backup.folders()) {
-                (Some((_, attributes)), _) => attributes.clone(),
-                (None, Some(folders)) => folders.attributes(inbox, entry.id).await?,
-                (None, None) => Attributes::of_new_mail(),
-            });
-        }
         let source = SavedMail {
             store: backup,
-            entries: &saved,
-            attributes: &attributes,
+            folders: &folders,
+            messages: &saved,
+            others: &others,
         };
         let outcomes = self.restore_from(address, source, &open, request).await?;
 
-        let message = |(entry, outcome)| BackupMessage {
-            summary: MessageSummary::of(entry),
+        let message = |(message, (outcome, folder)): (&FiledMessage, _)| BackupMessage {
+            summary: MessageSummary::of(message),
             outcome,
+            folder,
         };
         Ok(saved.iter().zip(outcomes).map(message).collect())
     }
@@ -137,30 +149,37 @@ impl Importer {
         source: SavedMail<'_>,
         open: &(dyn Fn(usize) -> StoreFuture<'a, Box<dyn BodyReader>> + Sync),
         request: &RestoreRequest,
-    ) -> AdminResult<Vec<RestoreOutcome>> {
-        let saved = source.entries;
+    ) -> AdminResult<Vec<(RestoreOutcome, Option<FolderName>)>> {
+        let saved = source.messages;
         let keeps_attributes = has_served_imap(source.store).await?
             || has_served_imap(&*self.administration.store).await?;
 
         // In this order, a copy that another restore makes meanwhile does not look like a removed
         // one.
         let (mut imported, _) = self.record_imported(address, &[]).await?;
-        let (_, entries) = self.administration.contents(address).await?;
         let (account, ..) = self.administration.account(address).await?;
-        imported.extend(
-            entries
-                .iter()
-                .chain(saved)
-                .filter_map(|entry| import_digest(account, entry)),
-        );
+        let (folders, current) = self.current_mail(address, account).await?;
+        let digest = |message: &FiledMessage| import_digest(account, &message.entry);
+        imported.extend(current.iter().chain(saved).filter_map(digest));
 
-        let listed = entries.iter().map(|entry| (entry.uidl(), entry)).collect();
-        let (mut outcomes, candidates) = plan(saved, &listed, &imported, request.again);
-        let wanted = self.without_intact(account, candidates).await?;
+        let mut destinations = RestoredFolders::new(source.folders, folders);
+        let listed = CurrentMail::new(&current, source);
+        let (mut outcomes, candidates) =
+            plan(source, &destinations, &listed, &imported, request.again);
+        let wanted = self.without_intact(candidates).await?;
+
+        let store = (!request.is_dry_run).then_some(&*self.administration.store);
+        let mut folder_names = vec![None; saved.len()];
+        for message in &wanted {
+            destinations.prepare(store, message.folder).await?;
+            for &place in &message.places {
+                folder_names[place] = destinations.name_of(message.folder);
+            }
+        }
 
         // Each message has a time of its own, so that they keep their order.
         let now = self.administration.clock.wall().as_micros();
-        let restore_copy = |place: usize, unique_id, replaces: Option<MessageId>| async move {
+        let restore_copy = |place: usize, folder, unique_id, replaces| async move {
             let received_at = UnixTime::from_micros(now + place as u64);
             let received_at = match (request.is_dry_run, replaces) {
                 (true, None) => return dry_outcome(read_first_piece(open(place)).await),
@@ -170,9 +189,10 @@ impl Importer {
                 (false, Some(damaged)) => replacement_time(damaged, received_at),
             };
             let mut message = self.message(address, unique_id, received_at).await?;
-            message.surrogate_size = saved[place].surrogate_size.map(SurrogateSize::octets);
+            message.owner.folder = folder;
+            message.surrogate_size = saved[place].entry.surrogate_size.map(SurrogateSize::octets);
             if keeps_attributes {
-                message.owner.attributes = source.attributes_of_copy(place);
+                message.owner.attributes = attributes_of_copy(&saved[place]);
             }
             self.restore_message(open(place), message).await
         };
@@ -195,25 +215,40 @@ impl Importer {
                         replaced.extend(message.replaces);
                     }
                 }
-                self.remove_replaced(address, account, &replaced).await?;
+                self.remove_replaced(address, &replaced).await?;
             }
         }
 
-        let (_, entries) = self.administration.contents(address).await?;
+        let (_, current) = self.current_mail(address, account).await?;
+        let entries: Vec<_> = current.into_iter().map(|message| message.entry).collect();
         self.record_imported(address, &entries).await?;
-        Ok(outcomes)
+        Ok(outcomes.into_iter().zip(folder_names).collect())
+    }
+
+    /// The folders of an account, and their mail as its owner sees it.
+    async fn current_mail(
+        &self,
+        address: &Address,
+        account: AccountId,
+    ) -> AdminResult<(FolderList, Vec<FiledMessage>)> {
+        let store = &*self.administration.store;
+        let (_, entries) = self.administration.contents(address).await?;
+        let mut mail = with_attributes(store, account.inbox(), entries).await?;
+
+        let folders = self.administration.folder_list(account).await?;
+        mail.extend(list_other_folders(store, &folders).await?);
+        Ok((folders, mail))
     }
 
     /// The candidates that the mailbox lacks, and those whose message in the mailbox is damaged.
     async fn without_intact<'a>(
         &self,
-        account: AccountId,
         candidates: Vec<WantedMessage<'a>>,
     ) -> AdminResult<Vec<WantedMessage<'a>>> {
         let mut wanted = Vec::new();
         for candidate in candidates {
             let is_wanted = match candidate.replaces {
-                Some(listed) => self.is_damaged(account, listed).await?,
+                Some(listed) => self.is_damaged(listed).await?,
                 None => true,
             };
             if is_wanted {
@@ -277,20 +312,60 @@ impl Importer {
 #[derive(Clone, Copy)]
 pub(super) struct SavedMail<'a> {
     pub(super) store: &'a dyn Store,
-    pub(super) entries: &'a [MaildropEntry],
-    /// The flags and the date of each entry.
-    pub(super) attributes: &'a [Attributes],
+    pub(super) folders: &'a FolderList,
+    /// The messages that are asked for.
+    pub(super) messages: &'a [FiledMessage],
+    /// Those that are not.
+    pub(super) others: &'a [FiledMessage],
 }
 
-impl SavedMail<'_> {
-    /// A restored message keeps its date and its flags, except the one with which the next EXPUNGE
-    /// would remove it again.
-    fn attributes_of_copy(self, place: usize) -> Attributes {
-        let saved = &self.attributes[place];
-        Attributes {
-            flags: FlagChange::Remove(SystemFlag::Deleted.into()).apply(&saved.flags),
-            date: Some(saved.date_of(self.entries[place].id)),
+/// What a mailbox has, by what a saved message can have in common with it.
+struct CurrentMail<'a> {
+    by_unique_id: HashMap<(FolderKey, Uidl), &'a FiledMessage>,
+    /// Only messages that the source does not have: the others are no successors of anything.
+    by_origin: HashMap<MessageId, Vec<&'a FiledMessage>>,
+}
+
+impl<'a> CurrentMail<'a> {
+    fn new(messages: &'a [FiledMessage], source: SavedMail<'_>) -> Self {
+        let saved = source.messages.iter().chain(source.others);
+        let saved_ids: HashSet<_> = saved.map(|message| message.entry.id).collect();
+
+        let mut by_unique_id = HashMap::new();
+        let mut by_origin = HashMap::<_, Vec<_>>::new();
+        for message in messages {
+            by_unique_id.insert((message.folder, message.entry.uidl()), message);
+            if let Some(origin) = message.attributes.origin
+                && !saved_ids.contains(&message.entry.id)
+            {
+                by_origin.entry(origin).or_default().push(message);
+            }
         }
+        Self {
+            by_unique_id,
+            by_origin,
+        }
+    }
+
+    /// The messages that a saved one may have become by a move. One that is older than the saved
+    /// one, or than its removal, is another copy.
+    fn successors_of(&self, saved: &FiledMessage) -> impl Iterator<Item = &'a FiledMessage> {
+        let is_later = |copy: &&FiledMessage| {
+            let is_after = |removed_at| copy.entry.id.minted_at() >= removed_at;
+            copy.entry.id > saved.entry.id && saved.removed_at.is_none_or(is_after)
+        };
+        let copies = self.by_origin.get(&saved.origin()).into_iter().flatten();
+        copies.copied().filter(is_later)
+    }
+}
+
+/// A restored message keeps its date, its origin and its flags, except the one with which the next
+/// EXPUNGE would remove it again.
+fn attributes_of_copy(saved: &FiledMessage) -> Attributes {
+    let undelete = FlagChange::Remove(SystemFlag::Deleted.into());
+    Attributes {
+        flags: undelete.apply(&saved.attributes.flags),
+        ..saved.attributes.of_copy(saved.entry.id)
     }
 }
 
@@ -307,12 +382,13 @@ impl WantedMessage<'_> {
     /// read, the outcome of the first one counts.
     async fn restore_any_copy<F: Future<Output = AdminResult<RestoreOutcome>>>(
         &self,
-        restore_copy: &impl Fn(usize, Uidl, Option<MessageId>) -> F,
+        restore_copy: &impl Fn(usize, FolderKey, Uidl, Option<MessageId>) -> F,
     ) -> AdminResult<(usize, RestoreOutcome)> {
-        let replaces = self.replaces.map(|damaged| damaged.id);
+        let replaces = self.replaces.map(|damaged| damaged.entry.id);
         let mut first_failure = None;
         for &place in &self.places {
-            let outcome = restore_copy(place, self.unique_id.clone(), replaces).await?;
+            let outcome =
+                restore_copy(place, self.folder, self.unique_id.clone(), replaces).await?;
             if outcome == RestoreOutcome::Restored {
                 return Ok((place, outcome));
             }
@@ -325,17 +401,48 @@ impl WantedMessage<'_> {
 /// Decides which messages to restore, and which to replace in case they are damaged. The outcomes
 /// assume that every message can be read.
 fn plan<'a>(
-    saved: &[MaildropEntry],
-    listed: &HashMap<Uidl, &'a MaildropEntry>,
+    source: SavedMail<'_>,
+    destinations: &RestoredFolders<'_>,
+    listed: &CurrentMail<'a>,
     imported: &ImportedMessages,
     again: bool,
 ) -> (Vec<RestoreOutcome>, Vec<WantedMessage<'a>>) {
+    let saved = source.messages;
+    let decide = |message: &FiledMessage| {
+        let folder = destinations.key_for(message.folder);
+        let is_listed = |id: &Uidl| listed.by_unique_id.contains_key(&(folder, id.clone()));
+        let (outcome, unique_id, restorations) = decide(&message.entry, is_listed, imported, again);
+
+        // A move leaves nothing in the trash, so only a copy that was restored can have moved on.
+        let may_be_moved = outcome != RestoreOutcome::Present
+            && (message.removed_at.is_none() || restorations > 0);
+        (outcome, (folder, unique_id), may_be_moved)
+    };
+    let all = || source.others.iter().chain(saved);
+    let mut decisions: Vec<_> = all().map(decide).collect();
+
+    // Each message of the mailbox stands for one saved message only.
+    let mut taken: HashSet<_> = decisions.iter().map(|(_, key, _)| key.clone()).collect();
+    let mut moved_to = HashMap::new();
+    for (message, (_, key, may_be_moved)) in all().zip(&decisions) {
+        if *may_be_moved && !moved_to.contains_key(key) {
+            let successors = listed.successors_of(message);
+            let mut keys = successors.map(|moved| (moved.folder, moved.entry.uidl()));
+            let free = keys.find(|key| taken.insert(key.clone()));
+            moved_to.extend(free.map(|free| (key.clone(), free)));
+        }
+    }
+    let decisions = decisions.split_off(source.others.len());
+
     let mut outcomes = Vec::new();
-    // A message and its copies all lead to the same unique ID.
-    let mut places_by_id = HashMap::<Uidl, Vec<usize>>::new();
-    for (place, entry) in saved.iter().enumerate() {
-        let (outcome, unique_id) = decide(entry, listed, imported, again);
-        let places = places_by_id.entry(unique_id).or_default();
+    // A message and its copies in one folder all lead to the same unique ID.
+    let mut places_by_id = HashMap::<(FolderKey, Uidl), Vec<usize>>::new();
+    for (place, (outcome, key, _)) in decisions.into_iter().enumerate() {
+        let (outcome, key) = match moved_to.get(&key) {
+            Some(moved) => (RestoreOutcome::Present, moved.clone()),
+            None => (outcome, key),
+        };
+        let places = places_by_id.entry(key).or_default();
         places.push(place);
         outcomes.push(match places.len() {
             1 => outcome,
@@ -344,14 +451,19 @@ fn plan<'a>(
     }
 
     let mut wanted = Vec::new();
-    for (unique_id, places) in places_by_id {
+    for (key, places) in places_by_id {
         // Another source may have given the unique ID of an imported message to another one.
-        let has_same_size =
-            |entry: &&MaildropEntry| places.iter().all(|&place| saved[place].size == entry.size);
-        let replaces = listed.get(&unique_id).copied().filter(has_same_size);
+        let has_same_size = |own: &&FiledMessage| {
+            places
+                .iter()
+                .all(|&place| saved[place].entry.size == own.entry.size)
+        };
+        let replaces = listed.by_unique_id.get(&key).copied().filter(has_same_size);
 
         if replaces.is_some() || outcomes[places[0]] == RestoreOutcome::Restored {
+            let (folder, unique_id) = key;
             wanted.push(WantedMessage {
+                folder,
                 unique_id,
                 replaces,
                 places,
@@ -386,26 +498,30 @@ async fn may_lack_keys(store: &dyn Store) -> bool {
     }
 }
 
-/// The entries with these IDs; without any, all.
-fn selected(mut entries: Vec<MaildropEntry>, ids: &[MessageId]) -> AdminResult<Vec<MaildropEntry>> {
-    let saved: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
-    if let Some(id) = ids.iter().find(|id| !saved.contains(id)) {
+/// The messages with these IDs, or without any all; and the others.
+fn selected(
+    saved: Vec<FiledMessage>,
+    ids: &[MessageId],
+) -> AdminResult<(Vec<FiledMessage>, Vec<FiledMessage>)> {
+    let known: HashSet<_> = saved.iter().map(|message| message.entry.id).collect();
+    if let Some(id) = ids.iter().find(|id| !known.contains(id)) {
         return Err(AdministrationError::NotInBackup(format!("message {id}")));
     }
     let wanted: HashSet<_> = ids.iter().collect();
-    entries.retain(|entry| wanted.is_empty() || wanted.contains(&entry.id));
-    Ok(entries)
+    let is_wanted =
+        |message: &FiledMessage| wanted.is_empty() || wanted.contains(&message.entry.id);
+    Ok(saved.into_iter().partition(is_wanted))
 }
 
-/// Whether a message of a backup is restored, and its unique ID then.
+/// Whether a message of a backup is restored, its unique ID then, and how often it was restored.
 fn decide(
     entry: &MaildropEntry,
-    listed: &HashMap<Uidl, &MaildropEntry>,
+    is_listed: impl Fn(&Uidl) -> bool,
     imported: &ImportedMessages,
     again: bool,
-) -> (RestoreOutcome, Uidl) {
+) -> (RestoreOutcome, Uidl, u64) {
     let (mut unique_id, mut restorations) = (entry.uidl(), 0_u64);
-    while !listed.contains_key(&unique_id) {
+    while !is_listed(&unique_id) {
         // Only what all copies of the message have in common counts: not its ID or time.
         let next = MessageId::of_origin(
             UnixTime::from_micros(0),
@@ -423,9 +539,9 @@ fn decide(
             } else {
                 RestoreOutcome::RemovedAgain
             };
-            return (outcome, unique_id);
+            return (outcome, unique_id, restorations);
         }
         restorations += 1;
     }
-    (RestoreOutcome::Present, unique_id)
+    (RestoreOutcome::Present, unique_id, restorations)
 }

@@ -1,6 +1,6 @@
 //! The one place that removes mail from a mailbox. A removal has four steps:
 //!
-//! 1. **List** the mailbox, and give the result to the quota as its count.
+//! 1. **List** the folder. If it has all mail of its account, the quota takes that as its count.
 //! 2. **Record** which of the messages were imported, so that no import brings them back.
 //! 3. **Remove** the messages from the store, or move them to the trash.
 //! 4. **Correct the quota**: subtract the messages, or after a failure distrust the count.
@@ -8,11 +8,12 @@
 //! [`Mailboxes`] takes the first step and returns a [`Listing`]. [`Listing::remove`] takes the
 //! others. The caller chooses the messages, and reports their removal.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_mail::{AccountId, Domain, FolderKey, MaildropEntry, MessageId, Moment, Removed};
-use cassmail_store::{MailboxCount, MailboxView, Store, StoreResult, Timeout};
+use cassmail_store::{InboxListing, MailboxCount, MailboxView, Store, StoreResult, Timeout, Usage};
 use cassmail_telemetry::Outcome;
 use futures_util::future::ready;
 use futures_util::{StreamExt as _, stream};
@@ -27,8 +28,7 @@ const RETURNED_REMOVAL_TIMEOUT: Timeout = Timeout(Duration::from_secs(5));
 /// At most this many copies of a message that was not accepted are removed at once.
 const MAX_CONCURRENT_REMOVALS: usize = 32;
 
-/// Lists the mailboxes of a store. A listing is that of the INBOX: it counts as the usage of the
-/// whole account, and is compared with the records of its imports.
+/// Lists the mail folders of a store. Only an INBOX is compared with the records of imports.
 #[derive(Clone)]
 pub(crate) struct Mailboxes {
     pub(super) store: Arc<dyn Store>,
@@ -42,8 +42,27 @@ pub(crate) struct Listing {
     folder: FolderKey,
     entries: Vec<MaildropEntry>,
     imports: ListedImports,
-    /// None if the quota needs no correction: there are no limits, or the store knows the usage.
-    sizes: Option<ListedSizes>,
+    correction: QuotaCorrection,
+}
+
+/// How the quota learns of a removal.
+enum QuotaCorrection {
+    /// The listing has all mail of the account, so its rest is the new count. None if there are no
+    /// limits, or the store knows the usage.
+    Rest(Option<ListedSizes>),
+    /// The account may have other mail, so the sizes of the removed messages are subtracted.
+    Subtraction(QuotaLimits, HashMap<MessageId, u64>),
+    /// Nothing is needed, as for the originals of a move.
+    None,
+}
+
+/// Messages that a session knows from a view of its own.
+pub(crate) struct KnownMail {
+    pub(crate) account: AccountId,
+    pub(crate) folder: FolderKey,
+    pub(crate) entries: Vec<MaildropEntry>,
+    /// None if the quota is not to be corrected.
+    pub(crate) limits: Option<QuotaLimits>,
 }
 
 /// What becomes of removed messages.
@@ -75,19 +94,39 @@ impl Mailboxes {
         Self { store, quotas }
     }
 
-    /// Lists all that the store has in a mailbox, also what [`Self::list_visible`] hides.
+    /// Lists all that the store has in an INBOX, also what [`Self::list_visible`] hides.
     pub(crate) async fn list_stored(
         &self,
         account: AccountId,
         limits: QuotaLimits,
     ) -> StoreResult<Listing> {
-        let inbox = account.inbox();
         let basis = self.quotas.before_listing(account);
-        let entries = self.store.list(inbox).await?;
-        Ok(self.count(account, inbox, limits, basis, entries))
+        let listed = self
+            .store
+            .list_inbox(account, MailboxView::default())
+            .await?;
+        Ok(self.count(account, limits, basis, listed))
     }
 
-    /// Lists a mailbox as people see it: with each imported message once, and without those that
+    /// Like [`Self::list_stored`], for any folder of the account.
+    pub(crate) async fn list_folder(
+        &self,
+        account: AccountId,
+        folder: FolderKey,
+        limits: QuotaLimits,
+    ) -> StoreResult<Listing> {
+        if folder.is_inbox() {
+            return self.list_stored(account, limits).await;
+        }
+        Ok(self.listing_of(KnownMail {
+            account,
+            folder,
+            entries: self.store.list(folder).await?,
+            limits: Some(limits),
+        }))
+    }
+
+    /// Lists an INBOX as people see it: with each imported message once, and without those that
     /// were removed from it before. These are removed again, as by their owner. The additional cost
     /// is in proportion to the imported messages that the mailbox has.
     pub(crate) async fn list_visible(
@@ -97,61 +136,81 @@ impl Mailboxes {
         trash: &TrashPolicy,
         login_reads: LoginReads,
     ) -> StoreResult<Listing> {
-        let inbox = account.inbox();
         let basis = self.quotas.before_listing(account);
-        let entries =
-            visible_entries(&*self.store, account, inbox, login_reads.view, Some(trash)).await?;
+        let listed = visible_entries(&*self.store, account, login_reads.view, Some(trash)).await?;
 
         if let Some(count) = login_reads.count {
             self.quotas.observe(account, limits, count);
         }
-        Ok(self.count(account, inbox, limits, basis, entries))
+        Ok(self.count(account, limits, basis, listed))
     }
 
-    /// Removes messages that a session knows from a view of its own. There is no count from which
-    /// to subtract them, so the quota counts again before it refuses mail.
+    /// Removes messages without listing their folder.
     pub(crate) async fn remove_known(
         &self,
-        account: AccountId,
-        mut entries: Vec<MaildropEntry>,
+        mut known: KnownMail,
         removal: Removal<'_>,
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        entries.sort_unstable_by_key(|entry| entry.id);
-        let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
-        let mut listing = Listing {
-            mailboxes: self.clone(),
-            account,
-            folder: account.inbox(),
-            imports: ListedImports::of(account, &entries),
-            sizes: None,
-            entries,
-        };
+        known.entries.sort_unstable_by_key(|entry| entry.id);
+        let ids: Vec<_> = known.entries.iter().map(|entry| entry.id).collect();
+        let mut listing = self.listing_of(known);
 
         let removed = listing.remove(&ids, removal, timeout).await;
-        self.quotas.distrust(account);
         if removed.is_err() {
             // The session goes on, and its user may remove other copies of the messages instead.
-            let _ = listing.imports.unrecord(&*self.store, account).await;
+            let _ = listing
+                .imports
+                .unrecord(&*self.store, listing.account)
+                .await;
         }
         removed
     }
 
-    /// Gives the entries to the quota as the count of the mailbox, and makes them a listing.
+    /// Makes a listing of an INBOX, which is the count of its account if that has no other mail.
     fn count(
         &self,
         account: AccountId,
-        folder: FolderKey,
         limits: QuotaLimits,
         basis: CountBasis,
-        entries: Vec<MaildropEntry>,
+        listed: InboxListing,
     ) -> Listing {
+        let is_all_mail = !listed.may_have_folders;
+        let mut listing = self.listing_of(KnownMail {
+            account,
+            folder: account.inbox(),
+            entries: listed.entries,
+            limits: (!is_all_mail).then_some(limits),
+        });
+        if is_all_mail {
+            let sizes = self.quotas.listed(account, limits, basis, &listing.entries);
+            listing.correction = QuotaCorrection::Rest(sizes);
+        }
+        listing
+    }
+
+    fn listing_of(&self, known: KnownMail) -> Listing {
+        let KnownMail {
+            account,
+            folder,
+            entries,
+            limits,
+        } = known;
+        let is_estimated = self.store.exact_usage(account).is_none();
+        let correction = match limits.filter(|limits| is_estimated && !limits.are_none()) {
+            Some(limits) => {
+                let sizes = entries.iter().map(|entry| (entry.id, entry.size));
+                QuotaCorrection::Subtraction(limits, sizes.collect())
+            }
+            None => QuotaCorrection::None,
+        };
+
         Listing {
             mailboxes: self.clone(),
             account,
             folder,
             imports: ListedImports::of(account, &entries),
-            sizes: self.quotas.listed(account, limits, basis, &entries),
+            correction,
             entries,
         }
     }
@@ -183,11 +242,23 @@ impl Listing {
     ) -> StoreResult<Removed> {
         let removed = self.record_and_remove(ids, removal, timeout).await;
 
-        if let Some(sizes) = &mut self.sizes {
-            let outcome = Outcome::of(&removed);
-            self.mailboxes.quotas.removed(sizes, ids, outcome);
+        let quotas = &self.mailboxes.quotas;
+        match (&mut self.correction, Outcome::of(&removed)) {
+            (QuotaCorrection::Rest(Some(sizes)), outcome) => quotas.removed(sizes, ids, outcome),
+            (_, Outcome::Failed) => quotas.distrust(self.account),
+            (QuotaCorrection::Subtraction(limits, sizes), _) => {
+                let gone = ids.iter().filter_map(|id| sizes.remove(id));
+                let usage = gone.map(Usage::of_one).fold(Usage::default(), Usage::plus);
+                quotas.subtract(self.account, *limits, usage).await;
+            }
+            (QuotaCorrection::Rest(None) | QuotaCorrection::None, _) => {}
         }
         removed
+    }
+
+    /// Whether the account is known to have no mail besides these messages.
+    pub(crate) fn has_all_mail(&self) -> bool {
+        matches!(self.correction, QuotaCorrection::Rest(_))
     }
 
     /// Takes the second step for messages that will be removed permanently in several batches, so
@@ -223,7 +294,11 @@ pub(crate) async fn list_backup(
     account: AccountId,
     folder: FolderKey,
 ) -> StoreResult<Vec<MaildropEntry>> {
-    visible_entries(backup, account, folder, MailboxView::default(), None).await
+    if !folder.is_inbox() {
+        return backup.list(folder).await;
+    }
+    let listed = visible_entries(backup, account, MailboxView::default(), None).await?;
+    Ok(listed.entries)
 }
 
 /// Removes the stored copies of a message that was not accepted. That needs no listing: they are
@@ -249,23 +324,23 @@ pub(crate) async fn remove_unaccepted(
 async fn visible_entries(
     store: &dyn Store,
     account: AccountId,
-    folder: FolderKey,
     view: MailboxView,
     trash: Option<&TrashPolicy>,
-) -> StoreResult<Vec<MaildropEntry>> {
-    let mut entries = store.list_from(folder, view).await?;
+) -> StoreResult<InboxListing> {
+    let mut listed = store.list_inbox(account, view).await?;
+    let entries = &mut listed.entries;
     if !entries.iter().any(|entry| entry.is_imported(account)) {
-        return Ok(entries);
+        return Ok(listed);
     }
 
-    let returned = take_returned(store, account, &mut entries).await?;
+    let returned = take_returned(store, account, entries).await?;
     if !returned.is_empty() {
         // Their owner may be removing them right now. If this fails, the next listing tries again.
-        let _ = remove_returned(store, account, folder, returned, trash).await;
+        let _ = remove_returned(store, account, account.inbox(), returned, trash).await;
     }
 
-    hide_second_copies(&mut entries);
-    Ok(entries)
+    hide_second_copies(entries);
+    Ok(listed)
 }
 
 /// Removes imported messages that have come back. They are recorded already, and not counted.

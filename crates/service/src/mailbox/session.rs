@@ -17,7 +17,7 @@ use cassmail_wire::Peer;
 use cassmail_wire::sasl::{LoginAttempt, LoginRefusal, LoginSuccess, Proof};
 
 use super::removed_imports::ListedImports;
-use super::{Listing, LoginReads, Mailboxes, OwnerQuota, Removal, UnreadableMail};
+use super::{KnownMail, Listing, LoginReads, Mailboxes, OwnerQuota, Removal, UnreadableMail};
 use crate::events::{Event, Events};
 use crate::login::{LoggedIn, SessionLogin};
 use crate::old_server::OldMailboxes;
@@ -54,7 +54,7 @@ pub(crate) struct MailboxParts {
 pub struct MailboxSession {
     parts: Arc<MailboxParts>,
     user: LoggedIn,
-    /// The mail folder whose messages the session reads.
+    /// The mail folder that POP3 lists.
     inbox: FolderKey,
     login_begun_at: Moment,
     /// The account's own password, until it is used to fetch mail from an old server.
@@ -73,8 +73,10 @@ pub struct MailboxUnavailable;
 pub enum OwnerRemoval {
     /// They are deleted: the trash keeps them, if it is on, and the message trace records it.
     Deletion,
-    /// The mailbox has other copies of them, as after a move.
-    Duplicate,
+    /// They were copied to another folder, and the message trace records that.
+    Move,
+    /// They are the copies of a COPY or a MOVE that has failed.
+    Withdrawal,
 }
 
 impl MailboxSession {
@@ -143,11 +145,6 @@ impl MailboxSession {
         self.list(peer).await.map(drop)
     }
 
-    /// The mail folder whose messages the session reads.
-    pub fn inbox(&self) -> FolderKey {
-        self.inbox
-    }
-
     /// The quota as it is now: a session may last for days. `Missing` if the account is gone.
     pub async fn quota(&self) -> StoreResult<OwnerQuota> {
         let Mailboxes { store, quotas } = &self.parts.mailboxes;
@@ -174,9 +171,18 @@ impl MailboxSession {
 
     /// Notes a failed read, and returns whether the message is damaged or lacks its key. That is
     /// reported only the first time: clients ask again whenever they connect.
-    pub fn note_failed_read(&self, peer: &Peer, id: MessageId, error: &StoreError) -> bool {
+    pub fn note_failed_read(
+        &self,
+        peer: &Peer,
+        folder: FolderKey,
+        id: MessageId,
+        error: &StoreError,
+    ) -> bool {
         let was_known = self.is_unreadable(id);
-        let is_unreadable = self.parts.unreadable.note_failure(self.user.id, id, error);
+        let is_unreadable = self
+            .parts
+            .unreadable
+            .note_failure(self.user.id, folder, id, error);
         if was_known && is_unreadable {
             return true;
         }
@@ -193,8 +199,8 @@ impl MailboxSession {
         is_unreadable
     }
 
-    /// Opens a message as it is stored.
-    pub async fn open_body(&self, id: MessageId) -> StoreResult<Box<dyn BodyReader>> {
+    /// Opens a message of the INBOX as it is stored.
+    pub(crate) async fn open_body(&self, id: MessageId) -> StoreResult<Box<dyn BodyReader>> {
         self.parts.mailboxes.store.open(self.inbox, id).await
     }
 
@@ -220,33 +226,48 @@ impl MailboxSession {
         listing.remove(ids, self.removal_to_trash(), timeout).await
     }
 
-    /// Removes messages that the session knows without a listing, and reports the result.
+    /// Removes messages that the session knows without a listing, and reports the result. Each
+    /// comes with the ID under which it first arrived.
     pub async fn remove_known(
         &self,
         peer: &Peer,
-        entries: Vec<MaildropEntry>,
+        folder: FolderKey,
+        messages: Vec<(MaildropEntry, MessageId)>,
         why: OwnerRemoval,
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
-        let removal = match why {
-            OwnerRemoval::Deletion => self.removal_to_trash(),
-            OwnerRemoval::Duplicate => Removal::Permanent,
+        let (entries, origins): (_, Vec<_>) = messages.into_iter().unzip();
+        let (removal, limits) = match why {
+            OwnerRemoval::Deletion => (self.removal_to_trash(), Some(self.limits(peer).await)),
+            OwnerRemoval::Withdrawal => (Removal::Permanent, Some(self.limits(peer).await)),
+            OwnerRemoval::Move => (Removal::Permanent, None),
         };
-        let mailboxes = &self.parts.mailboxes;
-        let removed = mailboxes
-            .remove_known(self.user.id, entries, removal, timeout)
+        let known = KnownMail {
+            account: self.user.id,
+            folder,
+            entries,
+            limits,
+        };
+        let removed = self
+            .parts
+            .mailboxes
+            .remove_known(known, removal, timeout)
             .await;
 
+        let events = &self.parts.events;
         match (why, removed.as_ref().map(|_| ())) {
             (OwnerRemoval::Deletion, result) => {
-                let event = Event::MessagesRemoved(&self.user, &ids, result);
-                self.parts.events.emit(peer, event);
+                events.emit(peer, Event::MessagesRemoved(&self.user, &origins, result));
             }
-            (OwnerRemoval::Duplicate, Err(error)) => {
+            (OwnerRemoval::Move | OwnerRemoval::Withdrawal, Err(error)) => {
                 self.store_failed(peer, error);
             }
-            (OwnerRemoval::Duplicate, Ok(())) => {}
+            (OwnerRemoval::Move, Ok(())) => {
+                if let Some(recorder) = &events.recorder {
+                    recorder.moved(peer, &origins, (self.user.id, &self.user.address));
+                }
+            }
+            (OwnerRemoval::Withdrawal, Ok(())) => {}
         }
         removed
     }

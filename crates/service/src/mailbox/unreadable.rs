@@ -42,7 +42,10 @@ const MAX_REPORTED_ADDRESSES: usize = 3;
 /// Maximum number of mailboxes that a report lists, to see whether their mail is still there.
 const MAX_VERIFIED_MAILBOXES: usize = 32;
 
-/// The mailboxes with messages that POP3 leaves out on one node.
+/// The same for the folders of one mailbox. Later reports reach the others.
+const MAX_VERIFIED_FOLDERS: usize = 4;
+
+/// The mailboxes with messages that one node cannot read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct UnreadableReport {
@@ -76,13 +79,14 @@ impl UnreadableMail {
     pub(crate) fn note_failure(
         &self,
         account: AccountId,
+        folder: FolderKey,
         id: MessageId,
         error: &StoreError,
     ) -> bool {
         let Some(cause) = UnreadableCause::of(error) else {
             return false;
         };
-        self.table.lock().insert(account, id, cause);
+        self.table.lock().insert(account, folder, id, cause);
         true
     }
 
@@ -120,7 +124,7 @@ impl UnreadableMail {
 
     async fn probe(&self, account: AccountId, folder: FolderKey, id: MessageId) {
         if let Err(error) = read_first_piece(self.store.open(folder, id)).await {
-            self.note_failure(account, id, &error);
+            self.note_failure(account, folder, id, &error);
         }
     }
 
@@ -135,7 +139,7 @@ impl UnreadableMail {
             return;
         }
 
-        self.forget_solved(account, entries);
+        self.forget_solved(account, account.inbox(), entries);
 
         // In a task, since a large message may take longer than any login can wait.
         if self.rechecked.lock().insert(account) {
@@ -150,15 +154,17 @@ impl UnreadableMail {
         entries.retain(|entry| !self.contains(account, entry.id));
     }
 
-    /// Forgets the messages of an account that its listing no longer has, or whose key is back.
-    fn forget_solved(&self, account: AccountId, entries: &[MaildropEntry]) {
+    /// Forgets the messages of a folder that its listing no longer has, or whose key is back.
+    fn forget_solved(&self, account: AccountId, folder: FolderKey, entries: &[MaildropEntry]) {
         let listed: HashSet<_> = entries.iter().map(|entry| entry.id).collect();
         let keys = Keyring::of(&*self.store).ids();
 
-        self.table.lock().retain(account, |id, cause| match cause {
-            UnreadableCause::MissingKey(key) if keys.contains(&key) => false,
-            _ => listed.contains(&id),
-        });
+        self.table
+            .lock()
+            .retain(account, folder, |id, cause| match cause {
+                UnreadableCause::MissingKey(key) if keys.contains(&key) => false,
+                _ => listed.contains(&id),
+            });
     }
 
     /// Reads damaged messages again: a file may be back, or another replica may answer.
@@ -171,12 +177,12 @@ impl UnreadableMail {
             // A read that fails for another reason must not be the first one at each login.
             self.table
                 .lock()
-                .insert(account, id, UnreadableCause::Damaged);
+                .insert(account, inbox, id, UnreadableCause::Damaged);
 
             match read_to_end(self.store.open(inbox, id)).await {
                 Ok(()) => self.note_success(account, id),
                 Err(error) => {
-                    self.note_failure(account, id, &error);
+                    self.note_failure(account, inbox, id, &error);
                     failures += 1;
                 }
             }
@@ -198,7 +204,10 @@ impl UnreadableMail {
 
         let mut addresses = Vec::new();
         for account in accounts {
-            self.forget_solved(account, &self.store.list(account.inbox()).await?);
+            let folders = self.table.lock().folders(account);
+            for folder in folders.into_iter().take(MAX_VERIFIED_FOLDERS) {
+                self.forget_solved(account, folder, &self.store.list(folder).await?);
+            }
             if self.table.lock().has_account(account) {
                 let found = self.store.account(account).await?;
                 addresses.extend(found.map(|(profile, _)| profile.address.to_string()));

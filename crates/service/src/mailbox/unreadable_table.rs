@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeInclusive};
 
-use cassmail_mail::{AccountId, MessageId};
+use cassmail_mail::{AccountId, FolderKey, MessageId};
 use cassmail_store::StoreError;
 use cassmail_store::encryption::KeyId;
 
@@ -30,6 +30,7 @@ impl UnreadableCause {
 type EntryKey = (AccountId, MessageId);
 
 struct Entry {
+    folder: FolderKey,
     cause: UnreadableCause,
     /// Orders the entries by their last read.
     sequence: u64,
@@ -55,34 +56,49 @@ impl UnreadableTable {
     ///
     /// A full table forgets the next account, in the order of their IDs. So the accounts take turns
     /// to lose a poll, whereas forgetting the oldest entry could block all that poll regularly.
-    pub(super) fn insert(&mut self, account: AccountId, id: MessageId, cause: UnreadableCause) {
+    pub(super) fn insert(
+        &mut self,
+        account: AccountId,
+        folder: FolderKey,
+        id: MessageId,
+        cause: UnreadableCause,
+    ) {
         let is_new = self.cause(account, id).is_none();
         if is_new && self.entries.len() >= self.capacity {
             let next = self.account_after(account).or_else(|| self.first_account());
             let Some(evicted) = next.filter(|&next| next != account) else {
                 return;
             };
-            self.retain(evicted, |_, _| false);
+            self.entries
+                .extract_if(keys_of(evicted), |_, _| true)
+                .for_each(drop);
         }
 
         self.last_sequence += 1;
-        let sequence = self.last_sequence;
-        self.entries
-            .insert((account, id), Entry { cause, sequence });
+        let entry = Entry {
+            folder,
+            cause,
+            sequence: self.last_sequence,
+        };
+        self.entries.insert((account, id), entry);
     }
 
     pub(super) fn remove(&mut self, account: AccountId, id: MessageId) {
         self.entries.remove(&(account, id));
     }
 
-    /// Forgets the messages of an account for which `keep` returns false.
+    /// Forgets the messages of a folder for which `keep` returns false.
     pub(super) fn retain(
         &mut self,
         account: AccountId,
+        folder: FolderKey,
         keep: impl Fn(MessageId, UnreadableCause) -> bool,
     ) {
+        let is_solved = |&(_, id): &EntryKey, entry: &mut Entry| {
+            entry.folder == folder && !keep(id, entry.cause)
+        };
         self.entries
-            .extract_if(keys_of(account), |&(_, id), entry| !keep(id, entry.cause))
+            .extract_if(keys_of(account), is_solved)
             .for_each(drop);
     }
 
@@ -102,12 +118,20 @@ impl UnreadableTable {
         self.entries.range(keys_of(account)).next().is_some()
     }
 
-    /// The damaged messages of an account, beginning with the one that was read longest ago.
+    /// The folders of an account that have unreadable messages.
+    pub(super) fn folders(&self, account: AccountId) -> BTreeSet<FolderKey> {
+        let entries = self.entries.range(keys_of(account));
+        entries.map(|(_, entry)| entry.folder).collect()
+    }
+
+    /// The damaged messages of an INBOX, beginning with the one that was read longest ago.
     pub(super) fn damaged(&self, account: AccountId) -> Vec<MessageId> {
         let mut damaged: Vec<_> = self
             .entries
             .range(keys_of(account))
-            .filter(|(_, entry)| entry.cause == UnreadableCause::Damaged)
+            .filter(|(_, entry)| {
+                entry.folder == account.inbox() && entry.cause == UnreadableCause::Damaged
+            })
             .map(|(&(_, id), entry)| (entry.sequence, id))
             .collect();
         damaged.sort_unstable();
@@ -150,10 +174,15 @@ mod tests {
     fn a_full_table_forgets_another_account_as_a_whole() {
         let mut table = UnreadableTable::new(4);
         for (owner, number) in [(1, 0), (1, u8::MAX), (2, 1), (3, 1)] {
-            table.insert(account(owner), message(number), Damaged);
+            table.insert(
+                account(owner),
+                account(owner).inbox(),
+                message(number),
+                Damaged,
+            );
         }
 
-        table.insert(account(3), message(2), Damaged);
+        table.insert(account(3), account(3).inbox(), message(2), Damaged);
         assert_eq!(
             table.accounts().collect::<Vec<_>>(),
             [account(2), account(3)]
@@ -165,7 +194,7 @@ mod tests {
     fn an_account_that_fills_the_table_keeps_its_entries() {
         let mut table = UnreadableTable::new(2);
         for number in 1..=3 {
-            table.insert(account(1), message(number), Damaged);
+            table.insert(account(1), account(1).inbox(), message(number), Damaged);
         }
         assert_eq!(table.damaged(account(1)), [message(1), message(2)]);
     }
@@ -173,10 +202,10 @@ mod tests {
     #[test]
     fn a_message_that_fails_again_is_read_last() {
         let mut table = UnreadableTable::new(2);
-        table.insert(account(1), message(1), Damaged);
-        table.insert(account(1), message(2), Damaged);
+        table.insert(account(1), account(1).inbox(), message(1), Damaged);
+        table.insert(account(1), account(1).inbox(), message(2), Damaged);
 
-        table.insert(account(1), message(1), Damaged);
+        table.insert(account(1), account(1).inbox(), message(1), Damaged);
         assert_eq!(table.damaged(account(1)), [message(2), message(1)]);
     }
 }

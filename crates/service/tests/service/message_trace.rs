@@ -48,6 +48,7 @@ fn words(events: &[TraceEvent]) -> Vec<&'static str> {
         EventKind::Refused(_) => "refused",
         EventKind::Retrieved { .. } => "retrieved",
         EventKind::Removed { .. } => "removed",
+        EventKind::Moved { .. } => "moved",
         EventKind::Imported { .. } => "imported",
         EventKind::Sent(_) => "sent",
         EventKind::Deferred(_) => "deferred",

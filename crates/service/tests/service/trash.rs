@@ -236,6 +236,7 @@ async fn while_the_days_cannot_be_read_the_last_known_ones_apply() {
     script.fail(At::Every(Verb::Items), failure);
 
     assert!(remove_first(&node).await);
+    script.restart();
     assert_eq!(trashed(&node, BOB).await, 1);
 }
 

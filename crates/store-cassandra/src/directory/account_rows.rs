@@ -12,6 +12,7 @@ use cassmail_mail::{AccountId, Address, FolderKey};
 use cassmail_store::directory::{Credentials, Profile, Referrer};
 use cassmail_store::{Feature, MailboxCount, StoreResult};
 use scylla::value::CqlTimeuuid;
+use uuid::Uuid;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
@@ -21,6 +22,7 @@ use crate::directory::record_cells::{EditMap, RecordCells, generation_of};
 use crate::directory::record_writes::{CREDENTIALS, PROFILES, RecordLocation};
 use crate::directory::small_records::row_of;
 use crate::error::{Verb, corrupt};
+use crate::folders::ownership::{Ownership, account_of};
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::{BucketDirectory, DirectoryCells, NewestBucket};
 use crate::rows::{Micros, row};
@@ -36,7 +38,7 @@ pub(crate) type AccountCells = (
 );
 
 /// A row of a directory; `copied`; profile, credentials and count; the write times of these three;
-/// the edits; the address mark; `imap_since`.
+/// the edits; the address mark; `imap_since`; the account.
 type MailboxCells = (
     Option<CqlTimeuuid>,
     Option<bool>,
@@ -52,6 +54,7 @@ type MailboxCells = (
     EditMap,
     Option<i64>,
     Option<i64>,
+    Option<Uuid>,
 );
 
 /// An account's row, whatever its lifecycle.
@@ -72,6 +75,9 @@ pub(crate) struct MailboxHead {
     pub(super) address_mark: Option<i64>,
     pub(crate) count: Option<MailboxCount>,
     pub(crate) count_at: Option<i64>,
+    /// The account of the folder. An INBOX names it only if it has other folders.
+    pub(crate) account: Option<AccountId>,
+    has_buckets: bool,
 }
 
 /// How the copy of an account compares with the original.
@@ -115,7 +121,7 @@ impl AccountRow {
 impl MailboxHead {
     fn decode(cells: MailboxCells) -> Self {
         let (
-            _,
+            bucket,
             _,
             life,
             _,
@@ -129,6 +135,7 @@ impl MailboxHead {
             edits,
             address_mark,
             _,
+            account,
         ) = cells;
         let copy = (profile, credentials, life, profile_at, credentials_at);
         Self {
@@ -138,6 +145,16 @@ impl MailboxHead {
             count_at,
             edits,
             address_mark,
+            account: account.map(account_of),
+            has_buckets: bucket.is_some(),
+        }
+    }
+
+    pub(crate) fn ownership(&self) -> Ownership {
+        Ownership {
+            lifecycle: self.lifecycle,
+            account: self.account,
+            has_buckets: self.has_buckets,
         }
     }
 }
@@ -182,11 +199,20 @@ impl Core {
         }
     }
 
-    /// Reads the static cells of a directory.
+    /// Reads the static cells of the directory of an INBOX.
     pub(crate) async fn mailbox_head(&self, verb: Verb, id: AccountId) -> StoreResult<MailboxHead> {
+        self.static_cells(verb, id.inbox()).await
+    }
+
+    /// Reads the static cells of a directory.
+    pub(crate) async fn static_cells(
+        &self,
+        verb: Verb,
+        folder: FolderKey,
+    ) -> StoreResult<MailboxHead> {
         let read = self
             .session
-            .read(verb, Cql::ReadMailboxHead, row![id, 1_i32]);
+            .read(verb, Cql::ReadMailboxHead, row![folder, 1_i32]);
         Ok(read.await?.pop().map_or_default(MailboxHead::decode))
     }
 
@@ -317,8 +343,8 @@ impl Core {
 }
 
 fn directory_cells(cells: &MailboxCells) -> DirectoryCells {
-    let &(bucket, everywhere, life, listed_at, .., imap_since) = cells;
-    (bucket, everywhere, life, listed_at, imap_since)
+    let &(bucket, everywhere, life, listed_at, .., imap_since, account) = cells;
+    (bucket, everywhere, life, listed_at, imap_since, account)
 }
 
 fn mark_as_copied(id: AccountId) -> CqlChange {

@@ -17,11 +17,12 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, Domain, LocalPart};
+use cassmail_mail::{AccountId, Address, Domain, FolderKey, LocalPart};
 use cassmail_store::directory::{
     AddressEntry, AddressFilter, Adoption, Change, Credentials, Profile, Referrer, Renaming,
     TargetPattern,
 };
+use cassmail_store::sets::ItemSet;
 use cassmail_store::{
     AccountLookup, Accounts, AddressLookup, AddressNames, ErrorKind, Feature, NewAccount, NewAlias,
     StoreError, StoreFuture, StoreResult,
@@ -489,19 +490,38 @@ impl Core {
         let Some(AddressEntry::Account { id, generation }) = address_row.entry else {
             return Err(missing(verb));
         };
+        let folders = self.folders_everywhere(verb, id).await?;
+
         self.put_lifecycle(verb, id, Lifecycle::Leaving).await?;
         self.remove_other_address(verb, id, address).await?;
         let entry = (AddressEntry::Removed { generation }, Fallback::Refused);
         self.change_address(verb, address, &address_row, entry)
             .await?;
-        let inbox = id.inbox();
-        self.forget(inbox);
+        for &folder in &folders {
+            self.forget(folder);
+        }
+
         // From here on the address row decides; what fails is in doubt, and left to a scrub.
         let _ = self.put_lifecycle(verb, id, Lifecycle::Gone).await;
         let account_row = self.account_row(verb, id).await?;
         let _ = self.put_account(verb, id, &account_row, None).await;
-        self.in_background(move |core| async move { core.empty(inbox).await });
+        self.in_background(move |core| async move {
+            for folder in folders {
+                core.empty(folder).await?;
+            }
+            Ok(())
+        });
         Ok(())
+    }
+
+    /// The folders of an account, with those that a cut has left on one side.
+    async fn folders_everywhere(&self, verb: Verb, id: AccountId) -> StoreResult<Vec<FolderKey>> {
+        let set = ItemSet::MailFolders(id);
+        let items = self
+            .read_items(&set, ConsistencyProfile::Heal, verb)
+            .await?;
+        let others = items.keys().filter_map(|key| key.parse().ok());
+        Ok([id.inbox()].into_iter().chain(others).collect())
     }
 
     /// After a rename that was interrupted, an account has two addresses. The one in its profile

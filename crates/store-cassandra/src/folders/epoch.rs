@@ -97,9 +97,7 @@ impl Core {
     /// Implements [`MailFolders::begin_uids`](cassmail_store::folders::MailFolders::begin_uids).
     pub(super) async fn begin_uids(self: &Arc<Self>, now: UnixTime) -> StoreResult<UidEpoch> {
         let is_prepared = &mut *self.folders.epochs.is_prepared.lock().await;
-        if !self.all_nodes_know_now(Feature::Imap).await? {
-            return Err(unexpected_answer(BEGIN, UNFINISHED_UPGRADE));
-        }
+        self.check_upgrade_is_finished(BEGIN).await?;
 
         let epoch = self.ensure_epoch(now).await?;
         if !std::mem::replace(is_prepared, true) {
@@ -112,8 +110,16 @@ impl Core {
         Ok(epoch)
     }
 
+    pub(super) async fn check_upgrade_is_finished(&self, verb: Verb) -> StoreResult<()> {
+        if self.all_nodes_know_now(Feature::Imap).await? {
+            Ok(())
+        } else {
+            Err(unexpected_answer(verb, UNFINISHED_UPGRADE))
+        }
+    }
+
     /// Reads the epoch, and begins the first one if there is none.
-    async fn ensure_epoch(&self, now: UnixTime) -> StoreResult<UidEpoch> {
+    pub(super) async fn ensure_epoch(&self, now: UnixTime) -> StoreResult<UidEpoch> {
         let replicas = &self.session.replicas;
         let setbacks = replicas.setbacks();
         if let Some(epoch) = self.read_epoch(ConsistencyProfile::Read).await? {

@@ -17,7 +17,7 @@ use crate::error::{Verb, corrupt};
 use crate::mail::delivery::row_of;
 use crate::mail::listing::{self, ListedMessage, MessageLocation, RowState};
 use crate::mail::maildrops::by_bucket;
-use crate::rows::{BoundRow, Micros, row};
+use crate::rows::{BoundRow, Micros, id_of, row};
 use crate::statements::Cql;
 
 /// The key in `uids` of the highest UID that was taken away from a message.
@@ -29,7 +29,7 @@ const MAX_CONCURRENT_READS: usize = 8;
 /// A mutation ends with the message that brings it to this many statements.
 const MAX_STATEMENTS: usize = 250;
 
-/// The columns of a listing row; then its write time, the UIDs, the flags and the date.
+/// The columns of a listing row; then its write time, the UIDs, flags, date and origin.
 type MessageCells = (
     CqlTimeuuid,
     Option<i64>,
@@ -44,6 +44,7 @@ type MessageCells = (
     Option<SmallMap>,
     Option<BTreeMap<String, Vec<u8>>>,
     Option<i64>,
+    Option<CqlTimeuuid>,
 );
 
 /// The rows of some buckets, by bucket.
@@ -58,6 +59,7 @@ pub(crate) struct MessageRow {
     uids: Box<[(i8, i64)]>,
     flags: FlagCells,
     date: Option<InternalDate>,
+    origin: Option<MessageId>,
 }
 
 /// A message with its rows. A delivery that was repeated can leave one in each of two buckets.
@@ -76,7 +78,7 @@ impl MessageRow {
 
     fn decode(bucket: MessageId, cells: MessageCells) -> Option<Self> {
         let (id, size, count, codec, blob, shared, recipient, uidl, surrogate, ..) = cells;
-        let (.., written_at, uids, flags, date) = cells;
+        let (.., written_at, uids, flags, date, origin) = cells;
         let listing_cells = (
             id, size, count, codec, blob, shared, recipient, uidl, surrogate,
         );
@@ -86,6 +88,7 @@ impl MessageRow {
             uids: uids.unwrap_or_default().into_iter().collect(),
             flags: FlagCells::decode(&flags.unwrap_or_default())?,
             date: date.map(|seconds| InternalDate { seconds }),
+            origin: origin.and_then(id_of),
         })
     }
 
@@ -97,6 +100,7 @@ impl MessageRow {
         Attributes {
             flags: self.flags.flags(),
             date: self.date,
+            origin: self.origin,
         }
     }
 
@@ -105,6 +109,7 @@ impl MessageRow {
         let mut change = vec![row_of(folder, &self.listed, self.written_at)];
         change.extend(put_flags(folder, self.location(), &self.flags));
         change.extend(put_date(folder, self.location(), self.date));
+        change.extend(put_origin(folder, self.location(), self.origin));
         change
     }
 
@@ -182,12 +187,13 @@ impl Message {
             rows => Attributes {
                 flags: self.flag_cells().flags(),
                 date: rows.iter().filter_map(|row| row.date).max(),
+                origin: rows.iter().find_map(|row| row.origin),
             },
         }
     }
 }
 
-/// The statements that give a new message its flags and its date; none for delivered mail.
+/// The statements that give a new message its flags, date and origin; none for delivered mail.
 pub(crate) fn put_attributes(
     folder: FolderKey,
     location: MessageLocation,
@@ -195,6 +201,7 @@ pub(crate) fn put_attributes(
 ) -> CqlChange {
     let mut change = put_flags(folder, location, &FlagCells::initial(&attributes.flags));
     change.extend(put_date(folder, location, attributes.date));
+    change.extend(put_origin(folder, location, attributes.origin));
     change
 }
 
@@ -219,6 +226,16 @@ fn put_date(
     let MessageLocation { id, bucket, .. } = location;
     let row = row![Micros::of(id), date?.seconds, folder, bucket, id];
     Some((Cql::PutDate, row))
+}
+
+fn put_origin(
+    folder: FolderKey,
+    location: MessageLocation,
+    origin: Option<MessageId>,
+) -> Option<(Cql, BoundRow)> {
+    let MessageLocation { id, bucket, .. } = location;
+    let row = row![Micros::of(id), origin?, folder, bucket, id];
+    Some((Cql::PutOrigin, row))
 }
 
 /// Collects changes of rows into mutations: each is of one bucket, and splits no row's change.

@@ -1,10 +1,11 @@
-//! UIDs and flags for IMAP, on all nodes and on both sides of a cut.
+//! Folders, UIDs and flags for IMAP, on all nodes and on both sides of a cut.
 //!
 //! | question | file |
 //! |---|---|
 //! | why does a UID never name two messages? | `numbering.rs`; read it first |
 //! | what does a node do when a data center is away? | `lane.rs` |
 //! | why are UIDs skipped after a loss or a restore? | `gap.rs` |
+//! | when does a folder exist? | `ownership.rs` |
 //! | what is stored for a folder, and for a message? | `head.rs`, `message.rs`, `flag_cells.rs` |
 //! | when does UIDVALIDITY change? | `epoch.rs` |
 //! | what does a refresh do? | `refresh.rs`, `folder_rows.rs` |
@@ -25,6 +26,7 @@ mod hints;
 mod lane;
 pub(crate) mod message;
 mod numbering;
+pub(crate) mod ownership;
 mod refresh;
 mod removal_notices;
 mod summaries;
@@ -36,7 +38,9 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, Uid, UnixTime};
+use cassmail_mail::{
+    AccountId, Attributes, FlagChange, FolderKey, FolderView, MessageId, Uid, UnixTime,
+};
 use cassmail_store::folders::{
     AccountHints, ChangeSignal, MailFolders, OpenFolder, RemovalNotices, SummaryCache, UidEpoch,
 };
@@ -47,6 +51,7 @@ use self::epoch::{BEGIN, Epochs, READ_EPOCH, RESET};
 use self::freshness::RECHECK_INTERVAL;
 use self::hints::Hints;
 use self::lane::Degradation;
+use self::ownership::CREATE;
 use self::refresh::{ClaimPermits, REFRESH};
 use self::view_cache::{SharedFolder, ViewCache};
 use crate::Cassandra;
@@ -134,6 +139,12 @@ impl MailFolders for Cassandra {
                 .read_epoch(ConsistencyProfile::Read)
                 .await?
                 .is_some())
+        })
+    }
+
+    fn create_folder(&self, account: AccountId, folder: FolderKey) -> StoreFuture<'_, ()> {
+        self.core.carry_out(CREATE, move |core| async move {
+            core.create_folder(account, folder).await
         })
     }
 

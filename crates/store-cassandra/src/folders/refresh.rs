@@ -147,8 +147,10 @@ impl Core {
         let level = replicas.strict_level(ConsistencyProfile::Read);
         let directory = self.directory_at(level, verb, folder).await?;
 
-        let exists = self.exists(verb, folder.account_of_inbox(), directory.lifecycle);
-        if exists.await? {
+        if self
+            .folder_exists(verb, folder, directory.ownership())
+            .await?
+        {
             return Ok(directory);
         }
         replicas.check_reads_since(verb, setbacks).await?;
@@ -389,8 +391,11 @@ impl<'a> Refresh<'a> {
         let key = self.folder.key;
         if let Some(first) = start {
             let end = core.directory_from(REFRESH, key, first).await?;
-            let exists = core.exists(REFRESH, key.account_of_inbox(), end.lifecycle);
-            if !end.buckets.is_empty() && exists.await? {
+
+            // Any other folder would need a request for that, which is made before mail is dropped.
+            let exists =
+                !key.is_inbox() || core.folder_exists(REFRESH, key, end.ownership()).await?;
+            if exists && !end.buckets.is_empty() {
                 return Ok((start, end));
             }
         }
@@ -400,9 +405,9 @@ impl<'a> Refresh<'a> {
     /// Fails if rows may be absent for another cause than the removal of their mail: replicas were
     /// empty, or the account has been removed since its directory was read.
     async fn check_absence(&self, setbacks: Setbacks) -> StoreResult<()> {
-        let account = self.folder.key.account_of_inbox();
-        let lifecycle = self.core.mailbox_head(REFRESH, account).await?.lifecycle;
-        let exists = self.core.exists(REFRESH, account, lifecycle).await?;
+        let key = self.folder.key;
+        let ownership = self.core.static_cells(REFRESH, key).await?.ownership();
+        let exists = self.core.folder_exists(REFRESH, key, ownership).await?;
 
         let replicas = &self.core.session.replicas;
         replicas.check_reads_since(REFRESH, setbacks).await?;

@@ -41,7 +41,14 @@ impl UidLists for Cassandra {
     fn uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList> {
         Box::pin(async move {
             let _guard = self.core.session.enter(LIST)?;
-            self.core.uid_list(folder).await
+            self.core.uid_list(ConsistencyProfile::Heal, folder).await
+        })
+    }
+
+    fn local_uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList> {
+        Box::pin(async move {
+            let _guard = self.core.session.enter(LIST)?;
+            self.core.uid_list(ConsistencyProfile::Read, folder).await
         })
     }
 
@@ -59,11 +66,11 @@ impl UidLists for Cassandra {
 }
 
 impl Core {
-    async fn uid_list(&self, folder: FolderKey) -> StoreResult<UidList> {
+    async fn uid_list(&self, level: ConsistencyProfile, folder: FolderKey) -> StoreResult<UidList> {
         let replicas = &self.session.replicas;
         let setbacks = replicas.setbacks();
-        let epoch = self.read_epoch(ConsistencyProfile::Heal).await?;
-        let head = self.read_final_head(LIST, folder).await?;
+        let epoch = self.read_epoch(level).await?;
+        let head = self.read_head(level, LIST, folder, Lane::Final, 0).await?;
         let listed = self.list_all(LIST, folder).await?;
         replicas.check_reads_since(LIST, setbacks).await?;
 

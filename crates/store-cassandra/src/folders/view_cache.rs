@@ -75,7 +75,7 @@ struct ClosedEntry {
 
 impl SharedFolder {
     fn new(key: FolderKey, epoch: UidEpoch, now: Moment) -> Arc<Self> {
-        let validity = epoch.validity_of_inbox(key.account_of_inbox());
+        let validity = epoch.default_validity(key);
         Arc::new(Self {
             key,
             epoch,

@@ -62,7 +62,7 @@ impl Core {
     }
 
     /// The items with these keys, of a set without a packed form.
-    pub(super) async fn find_rows(
+    pub(crate) async fn find_rows(
         &self,
         set: &ItemSet,
         keys: &BTreeSet<String>,

@@ -26,6 +26,7 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange};
 use crate::error::Verb;
 use crate::heal::breaker::Fallback;
+use crate::replicas::guard::ReplicasChanged;
 use crate::rows::{Micros, row};
 use crate::statements::Cql;
 use crate::write_times;
@@ -60,10 +61,13 @@ impl ItemSets for Cassandra {
                 _ => self.core.session.enter_limited(verb)?,
             };
             let profile = match scope {
-                ReadScope::Local => ConsistencyProfile::Read,
+                ReadScope::Local | ReadScope::Complete => ConsistencyProfile::Read,
                 ReadScope::Everywhere => ConsistencyProfile::Heal,
             };
-            let stored = self.core.read_set(&set, profile, verb).await?;
+            let stored = match scope {
+                ReadScope::Complete => self.core.read_whole_set(&set, profile, verb).await?,
+                _ => self.core.read_set(&set, profile, verb).await?,
+            };
             drop(guard);
             if matches!(self.core.missing_mirror(&set, &stored), Ok(Some(_)))
                 && let Err(error) = self.put_items(set, Items::new()).await
@@ -120,10 +124,40 @@ impl Core {
     /// Reads the IDs of the keys for mail, also while the store is crowded.
     pub(crate) async fn read_key_state(&self) -> StoreResult<KeyState> {
         let set = ItemSet::MailKeys;
-        let stored = self
-            .read_set(&set, ConsistencyProfile::Read, set.read_verb())
-            .await?;
-        Ok(KeyState::decode(&stored.items()))
+        let items = self.read_items(&set, ConsistencyProfile::Read, set.read_verb());
+        Ok(KeyState::decode(&items.await?))
+    }
+
+    /// Fails if replicas may have lacked items.
+    async fn read_whole_set(
+        &self,
+        set: &ItemSet,
+        profile: ConsistencyProfile,
+        verb: Verb,
+    ) -> StoreResult<StoredSet> {
+        let replicas = &self.session.replicas;
+        let read = || async {
+            let setbacks = replicas.setbacks();
+            let level = replicas.strict_level(profile);
+            let stored = self.read_set(set, level, verb).await?;
+            replicas.check_reads_since(verb, setbacks).await?;
+            Ok(stored)
+        };
+
+        match read().await {
+            Err(error) if ReplicasChanged::is_cause_of(&error) => read().await,
+            result => result,
+        }
+    }
+
+    /// Reads a set, also while the store is crowded.
+    pub(crate) async fn read_items(
+        &self,
+        set: &ItemSet,
+        profile: ConsistencyProfile,
+        verb: Verb,
+    ) -> StoreResult<Items> {
+        Ok(self.read_set(set, profile, verb).await?.items())
     }
 
     /// Reads the cell before the rows: it is marked only after its items are in the rows.
@@ -169,7 +203,7 @@ impl Core {
         }))
     }
 
-    async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
+    pub(crate) async fn put_items(&self, set: &ItemSet, changes: Items) -> StoreResult<()> {
         let fallback = match set {
             // A data center that missed the change would continue to write in clear.
             ItemSet::MailKeys => Fallback::Refused,

@@ -14,16 +14,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cassmail_mail::{FolderKey, IdMinter, MessageId, Moment, NodeId, UnixTime};
+use cassmail_mail::{AccountId, FolderKey, IdMinter, MessageId, Moment, NodeId, UnixTime};
 use cassmail_store::StoreResult;
 use parking_lot::Mutex;
 use scylla::value::CqlTimeuuid;
+use uuid::Uuid;
 
 use crate::cassandra::Core;
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::Deadline;
 use crate::directory::accounts::Lifecycle;
 use crate::error::Verb;
+use crate::folders::ownership::{Ownership, account_of};
 use crate::heal::breaker::{Fallback, Reach};
 use crate::mail::bucket_rotation::{BucketRotation, RotationStep};
 use crate::rows::{BoundRow, Micros, id_of, row};
@@ -44,6 +46,8 @@ pub(crate) struct BucketDirectory {
     pub(crate) buckets: Vec<Bucket>,
     /// When IMAP first opened the folder, in seconds since 1970.
     pub(crate) imap_since: Option<i64>,
+    /// The account of the folder. An INBOX names it only if it has other folders.
+    pub(crate) account: Option<AccountId>,
     read_at: Moment,
 }
 
@@ -74,14 +78,15 @@ pub(crate) struct ChosenBucket {
     is_unused: bool,
 }
 
-/// The columns of a row of a directory: bucket, everywhere, lifecycle, when it was listed, and
-/// `imap_since`.
+/// The columns of a row of a directory: bucket, everywhere, lifecycle, when it was listed,
+/// `imap_since`, and the account.
 pub(crate) type DirectoryCells = (
     Option<CqlTimeuuid>,
     Option<bool>,
     Option<i8>,
     Option<i64>,
     Option<i64>,
+    Option<Uuid>,
 );
 
 /// The buckets that this process writes to, one for each mail folder that gets mail.
@@ -100,7 +105,7 @@ pub(crate) type Slot = Arc<tokio::sync::Mutex<Option<ChosenBucket>>>;
 
 impl Bucket {
     /// None for the row of a directory that has only static cells.
-    fn decode((bucket, everywhere, _, listed_at, _): DirectoryCells) -> Option<Self> {
+    fn decode((bucket, everywhere, _, listed_at, ..): DirectoryCells) -> Option<Self> {
         let id = id_of(bucket?)?;
         Some(Self {
             id,
@@ -115,9 +120,11 @@ impl BucketDirectory {
     pub(crate) fn decode(rows: impl IntoIterator<Item = DirectoryCells>, read_at: Moment) -> Self {
         let mut lifecycle = None;
         let mut imap_since = None;
+        let mut account = None;
         let mut buckets = Vec::new();
         for cells in rows {
-            let (_, _, number, _, since) = cells;
+            let (_, _, number, _, since, named) = cells;
+            account = account.or(named.map(account_of));
             imap_since = imap_since.or(since);
             lifecycle = lifecycle.or(number.and_then(Lifecycle::from_number));
             buckets.extend(Bucket::decode(cells));
@@ -128,7 +135,16 @@ impl BucketDirectory {
             lifecycle,
             buckets,
             imap_since,
+            account,
             read_at,
+        }
+    }
+
+    pub(crate) fn ownership(&self) -> Ownership {
+        Ownership {
+            lifecycle: self.lifecycle,
+            account: self.account,
+            has_buckets: !self.buckets.is_empty(),
         }
     }
 
@@ -279,7 +295,7 @@ impl Core {
         }
     }
 
-    /// The bucket for a row with `octets` of inline body; none if the account does not exist.
+    /// The bucket for a row with `octets` of inline body; none if the folder does not exist.
     pub(crate) async fn choose(
         &self,
         verb: Verb,
@@ -324,10 +340,7 @@ impl Core {
         is_left: impl Fn(MessageId) -> bool,
     ) -> StoreResult<Option<ChosenBucket>> {
         let (head, newest) = self.newest_bucket(verb, folder).await?;
-        if !self
-            .exists(verb, folder.account_of_inbox(), head.lifecycle)
-            .await?
-        {
+        if !self.folder_exists(verb, folder, head.ownership()).await? {
             return Ok(None);
         }
 
@@ -418,6 +431,7 @@ impl Core {
             session.change_or_fall_back(fallback, verb, deadline, change)
         };
         if put(false).await? == Reach::Everywhere {
+            self.spread_ownership(verb, folder).await?;
             let _ = put(true).await;
         }
         Ok(())

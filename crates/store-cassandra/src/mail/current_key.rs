@@ -204,7 +204,7 @@ impl MailEncryption for Cassandra {
         Box::pin(async move {
             let _guard = self.core.session.enter(VERB)?;
             let nodes = match scope {
-                ReadScope::Local => self.core.known_nodes(VERB).await?,
+                ReadScope::Local | ReadScope::Complete => self.core.known_nodes(VERB).await?,
                 ReadScope::Everywhere => self.core.known_nodes_everywhere(VERB).await?,
             };
 

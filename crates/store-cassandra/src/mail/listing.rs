@@ -106,7 +106,7 @@ impl Core {
         directory: &BucketDirectory,
     ) -> StoreResult<Vec<ListedMessage>> {
         if !self
-            .exists(verb, folder.account_of_inbox(), directory.lifecycle)
+            .folder_exists(verb, folder, directory.ownership())
             .await?
         {
             return Ok(Vec::new());
@@ -211,7 +211,7 @@ impl Core {
     ) -> StoreResult<Option<ListedMessage>> {
         let directory = self.directory(verb, folder).await?;
         if !self
-            .exists(verb, folder.account_of_inbox(), directory.lifecycle)
+            .folder_exists(verb, folder, directory.ownership())
             .await?
         {
             return Ok(None);

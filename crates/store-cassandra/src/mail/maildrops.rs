@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cassmail_mail::{FolderKey, MaildropEntry, MessageId, Removed};
+use cassmail_mail::{AccountId, FolderKey, MaildropEntry, MessageId, Removed};
 use cassmail_store::trash::TrashTimes;
 use cassmail_store::{
-    BodyReader, ErrorKind, ListingPin, MailboxView, Maildrops, MessageWriter, Reason, StoreError,
-    StoreFuture, StoreResult, Timeout,
+    BodyReader, ErrorKind, InboxListing, ListingPin, MailboxView, Maildrops, MessageWriter, Reason,
+    StoreError, StoreFuture, StoreResult, Timeout,
 };
 
 use crate::Cassandra;
@@ -18,7 +18,7 @@ use crate::error::Verb;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::{Bucket, BucketDirectory};
 use crate::mail::delivery::IncomingMessage;
-use crate::mail::listing::{Body, MessageLocation};
+use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::rows::{BoundRow, Micros, row};
 use crate::statements::Cql;
 
@@ -58,23 +58,34 @@ impl Maildrops for Cassandra {
     }
 
     fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.list_from(folder, MailboxView::default())
-    }
-
-    fn list_from(
-        &self,
-        folder: FolderKey,
-        view: MailboxView,
-    ) -> StoreFuture<'_, Vec<MaildropEntry>> {
         Box::pin(async move {
             let _guard = self.core.session.enter_limited(LIST)?;
-            let mut listed = match view.content::<BucketDirectory>() {
-                Some(directory) => self.core.list_directory(LIST, folder, directory).await?,
-                None => self.core.list(LIST, folder).await?,
+            self.core.list(LIST, folder).await.map(entries_of)
+        })
+    }
+
+    fn list_inbox(&self, account: AccountId, view: MailboxView) -> StoreFuture<'_, InboxListing> {
+        Box::pin(async move {
+            let core = &self.core;
+            let inbox = account.inbox();
+            let _guard = core.session.enter_limited(LIST)?;
+
+            let (listed, named_account) = if let Some(known) = view.content::<BucketDirectory>() {
+                (
+                    core.list_directory(LIST, inbox, known).await?,
+                    known.account,
+                )
+            } else {
+                let read = core.directory(LIST, inbox).await?;
+                (
+                    core.list_if_existing(LIST, inbox, &read).await?,
+                    read.account,
+                )
             };
-            // A message can be listed in two buckets.
-            listed.dedup_by_key(|listed| listed.location.id);
-            Ok(listed.into_iter().map(MaildropEntry::from).collect())
+            Ok(InboxListing {
+                entries: entries_of(listed),
+                may_have_folders: named_account.is_some(),
+            })
         })
     }
 
@@ -385,6 +396,12 @@ impl Core {
         self.folders.forget(folder);
         self.current_buckets.forget(folder);
     }
+}
+
+/// A message can be listed in two buckets.
+fn entries_of(mut listed: Vec<ListedMessage>) -> Vec<MaildropEntry> {
+    listed.dedup_by_key(|listed| listed.location.id);
+    listed.into_iter().map(MaildropEntry::from).collect()
 }
 
 pub(crate) fn by_bucket(

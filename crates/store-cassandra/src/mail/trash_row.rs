@@ -43,10 +43,15 @@ impl TrashRow {
 
         // The entries of earlier versions end here.
         if self.attributes != Attributes::of_new_mail() {
-            let Attributes { flags, date } = &self.attributes;
+            let Attributes {
+                flags,
+                date,
+                origin,
+            } = &self.attributes;
             cell.push(flags.system_bits());
             put_text(&mut cell, flags.keyword_text());
             put_optional(&mut cell, date.map(|date| date.seconds));
+            cell.extend(origin.iter().copied().flat_map(MessageId::to_key));
         }
         cell
     }
@@ -76,6 +81,9 @@ impl TrashRow {
         if !cell.is_empty() {
             attributes.flags = Flags::from_stored(cell.u8()?, cell.text()?);
             attributes.date = cell.option(parse)?.map(|seconds| InternalDate { seconds });
+        }
+        if !cell.is_empty() {
+            attributes.origin = Some(MessageId::from_key(cell.array()?));
         }
         Some(Self {
             listed,

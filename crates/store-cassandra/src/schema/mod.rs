@@ -51,7 +51,7 @@ pub(crate) struct SchemaFile {
 }
 
 /// All files, in the order in which they are applied; their number is the version.
-pub(crate) const FILES: [SchemaFile; 24] = [
+pub(crate) const FILES: [SchemaFile; 25] = [
     SchemaFile {
         name: "0001_accounts.cql",
         text: include_str!("0001_accounts.cql"),
@@ -147,6 +147,10 @@ pub(crate) const FILES: [SchemaFile; 24] = [
     SchemaFile {
         name: "0024_imap.cql",
         text: include_str!("0024_imap.cql"),
+    },
+    SchemaFile {
+        name: "0025_folders.cql",
+        text: include_str!("0025_folders.cql"),
     },
 ];
 

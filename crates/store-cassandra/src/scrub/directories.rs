@@ -1,8 +1,9 @@
 //! Checks directories of buckets: lists buckets everywhere, retires old ones, finishes removals.
 
 use cassmail_mail::{AccountId, Address, FolderKey, MessageId};
-use cassmail_store::StoreResult;
 use cassmail_store::directory::AddressEntry;
+use cassmail_store::sets::ItemSet;
+use cassmail_store::{Items, StoreResult};
 use scylla::value::CqlTimeuuid;
 use uuid::Uuid;
 
@@ -14,6 +15,7 @@ use crate::directory::account_rows::CopyState;
 use crate::directory::accounts::Lifecycle;
 use crate::directory::record_cells::RecordColumns;
 use crate::directory::target_walk::TargetSource;
+use crate::folders::ownership::account_of;
 use crate::heal::breaker::Fallback;
 use crate::mail::buckets::Bucket;
 use crate::rows::{Micros, id_of, octets, row};
@@ -33,11 +35,13 @@ type DirectoryCells = (
     Option<bool>,
     Option<i8>,
     Option<i64>,
+    Option<Uuid>,
 );
 
 struct ScannedDirectory {
     folder: FolderKey,
     lifecycle: Option<Lifecycle>,
+    account: Option<AccountId>,
     buckets: Vec<ListedBucket>,
 }
 
@@ -64,6 +68,10 @@ enum DirectoryFix {
     Copy(AccountId, Count),
     /// Revoke the address mark of an account.
     Revoke(AccountId),
+    /// Give a folder an entry in the list of its account.
+    AddEntry(AccountId, FolderKey),
+    /// Remove the names of folders from a set of a removed account.
+    DropNames(ItemSet, Items),
     /// Delete the head of a folder of a removed account.
     DropHead(FolderKey),
     /// Remove a bucket from its directory, at this time; counted as this.
@@ -95,7 +103,12 @@ impl Run<'_> {
                     DirectoryFix::Settle(account) => self.settle(account).await,
                     DirectoryFix::Copy(account, count) => self.copy_account(account, count).await,
                     DirectoryFix::Revoke(account) => self.revoke_mark(account).await,
-                    DirectoryFix::Drop(..) | DirectoryFix::DropHead(_) => deletions.push(fix),
+                    DirectoryFix::AddEntry(account, folder) => {
+                        self.add_entry(account, folder).await;
+                    }
+                    DirectoryFix::Drop(..)
+                    | DirectoryFix::DropHead(_)
+                    | DirectoryFix::DropNames(..) => deletions.push(fix),
                 }
             }
         }
@@ -103,6 +116,7 @@ impl Run<'_> {
             for fix in deletions {
                 match fix {
                     DirectoryFix::DropHead(folder) => self.drop_head(folder).await,
+                    DirectoryFix::DropNames(set, removals) => self.drop_names(&set, removals).await,
                     fix => self.drop_bucket(fix).await,
                 }
             }
@@ -182,18 +196,20 @@ impl Run<'_> {
 
 fn directories(rows: Vec<DirectoryCells>) -> Vec<ScannedDirectory> {
     let mut directories: Vec<ScannedDirectory> = Vec::new();
-    for (_, uid, bucket, everywhere, lifecycle, written_at) in rows {
+    for (_, uid, bucket, everywhere, lifecycle, written_at, account) in rows {
         let folder = FolderKey::from_key(*uid.as_bytes());
         if directories.last().is_none_or(|last| last.folder != folder) {
             directories.push(ScannedDirectory {
                 folder,
                 lifecycle: None,
+                account: None,
                 buckets: Vec::new(),
             });
         }
         let Some(directory) = directories.last_mut() else {
             continue;
         };
+        directory.account = directory.account.or(account.map(account_of));
         directory.lifecycle = directory
             .lifecycle
             .or(lifecycle.and_then(Lifecycle::from_number));
@@ -207,7 +223,11 @@ fn directories(rows: Vec<DirectoryCells>) -> Vec<ScannedDirectory> {
     }
 
     // An address that has never had an account has only its mark there.
-    directories.retain(|directory| directory.lifecycle.is_some() || !directory.buckets.is_empty());
+    directories.retain(|directory| {
+        directory.lifecycle.is_some()
+            || directory.account.is_some()
+            || !directory.buckets.is_empty()
+    });
     directories
 }
 
@@ -224,7 +244,22 @@ impl Checker<'_> {
             (Count::Listed, count),
             (Count::LargestDirectory, count),
         ];
-        let account = directory.folder.account_of_inbox();
+
+        match directory.folder.account_of_inbox() {
+            Some(account) => self.check_inbox(account, directory, &mut result).await?,
+            None => self.check_other_folder(directory, &mut result).await?,
+        }
+        self.name_account(directory.folder, &mut result.findings)
+            .await?;
+        Ok(result)
+    }
+
+    async fn check_inbox(
+        &self,
+        account: AccountId,
+        directory: &ScannedDirectory,
+        result: &mut DirectoryResult,
+    ) -> StoreResult<()> {
         match self.core.copy_state(SCRUB, account).await? {
             CopyState::Current => {}
             CopyState::Missing => result
@@ -244,14 +279,42 @@ impl Checker<'_> {
         }
 
         match directory.lifecycle {
-            Some(Lifecycle::Gone) => self.check_leftovers(directory, &mut result).await?,
+            Some(Lifecycle::Gone) => {
+                self.check_leftovers(directory, result).await?;
+                for (set, removals) in self.leftover_names(account).await? {
+                    result.counts.push((Count::Leftovers, 1));
+                    result.fixes.push(DirectoryFix::DropNames(set, removals));
+                }
+            }
             Some(Lifecycle::Leaving) if self.is_removed(account).await? => {
                 result.counts.push((Count::HalfRemoved, 1));
                 result.fixes.push(DirectoryFix::Settle(account));
             }
-            _ => self.check_listings(directory, &mut result).await?,
+            _ => self.check_listings(directory, result).await?,
         }
-        Ok(result)
+        Ok(())
+    }
+
+    async fn check_other_folder(
+        &self,
+        directory: &ScannedDirectory,
+        result: &mut DirectoryResult,
+    ) -> StoreResult<()> {
+        let Some(account) = directory.account else {
+            return self.check_listings(directory, result).await;
+        };
+
+        let lifecycle = self.core.mailbox_head(SCRUB, account).await?.lifecycle;
+        if lifecycle == Some(Lifecycle::Gone) {
+            return self.check_leftovers(directory, result).await;
+        }
+
+        let folder = directory.folder;
+        if lifecycle == Some(Lifecycle::Settled) && self.lacks_entry(account, folder).await? {
+            result.counts.push((Count::UnnamedFolders, 1));
+            result.fixes.push(DirectoryFix::AddEntry(account, folder));
+        }
+        self.check_listings(directory, result).await
     }
 
     async fn check_listings(

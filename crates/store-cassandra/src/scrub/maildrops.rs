@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use cassmail_mail::{FolderKey, MessageId};
+use cassmail_mail::{AccountId, FolderKey, MessageId};
 use cassmail_store::StoreResult;
 use cassmail_store::encryption::{BodyDecryptor, KeyId, PieceError};
 use scylla::value::CqlTimeuuid;
@@ -82,8 +82,8 @@ enum BucketFix {
     ListTrash(FolderKey, MessageId, i64),
     /// Delete the trash of a removed account, of which a bucket has this many entries.
     DropTrash(FolderKey, u64),
-    /// Write into a directory that its account exists.
-    Revive(FolderKey),
+    /// Write into the directory of its INBOX that an account exists.
+    Revive(AccountId),
     /// Delete bodies without rows.
     DropInlines(FolderKey, Vec<MessageLocation>),
     /// Delete what a removed account left.
@@ -94,7 +94,7 @@ enum BucketFix {
 enum BucketOwner {
     Lives,
     /// The account exists, but its directory does not say so.
-    Forgotten,
+    Forgotten(AccountId),
     /// The account was removed, and that is proved.
     Removed,
     Unknown,
@@ -181,9 +181,9 @@ impl Run<'_> {
                 }
                 Ok(())
             }
-            BucketFix::Revive(folder) => {
+            BucketFix::Revive(account) => {
                 let at = Micros(i64::from(Lifecycle::Settled.number()));
-                let row = row![folder, Lifecycle::Settled.number(), at];
+                let row = row![account, Lifecycle::Settled.number(), at];
                 if self.change(vec![(Cql::PutMailboxLifecycle, row)]).await {
                     self.report.add(Count::Revived, 1);
                 }
@@ -311,9 +311,9 @@ impl Checker<'_> {
                     return Ok(result);
                 }
                 BucketOwner::Unknown => result.find_in(Count::Unknown, bucket),
-                BucketOwner::Forgotten => {
+                BucketOwner::Forgotten(account) => {
                     result.find_in(Count::Lifeless, bucket);
-                    result.fixes.push(BucketFix::Revive(bucket.folder));
+                    result.fixes.push(BucketFix::Revive(account));
                 }
                 BucketOwner::Lives => {}
             }
@@ -321,6 +321,8 @@ impl Checker<'_> {
         }
         self.check_inlines(bucket, &mut result).await?;
         self.check_keys(bucket, &mut result);
+        self.name_account(bucket.folder, &mut result.findings)
+            .await?;
         Ok(result)
     }
 
@@ -378,29 +380,25 @@ impl Checker<'_> {
     /// A removal is written into the directory, so it is not inferred from absence.
     async fn owner_of(&self, bucket: &ScannedBucket) -> StoreResult<BucketOwner> {
         let folder = bucket.folder;
-        match self.core.directory(SCRUB, folder).await?.lifecycle {
-            Some(Lifecycle::Born | Lifecycle::Settled | Lifecycle::Leaving) => {
-                return Ok(BucketOwner::Lives);
-            }
-            Some(Lifecycle::Gone) | None => {}
+        let lifecycle_at = |level| self.core.lifecycle_of_folder(level, SCRUB, folder);
+        let lives = |lifecycle: Option<Lifecycle>| lifecycle.is_some_and(|it| it < Lifecycle::Gone);
+        if lives(lifecycle_at(ConsistencyProfile::Read).await?) {
+            return Ok(BucketOwner::Lives);
         }
-        let proof = self
+        match lifecycle_at(ConsistencyProfile::Proof).await? {
+            Some(Lifecycle::Gone) => return Ok(BucketOwner::Removed),
+            Some(_) => return Ok(BucketOwner::Lives),
+            None => {}
+        }
+
+        let account = self
             .core
-            .directory_at(ConsistencyProfile::Proof, SCRUB, folder);
-        match proof.await?.lifecycle {
-            Some(Lifecycle::Gone) => Ok(BucketOwner::Removed),
-            Some(Lifecycle::Born | Lifecycle::Settled | Lifecycle::Leaving) => {
-                Ok(BucketOwner::Lives)
+            .account_of_folder(ConsistencyProfile::Proof, SCRUB, folder);
+        match account.await? {
+            Some(account) if self.core.existing_account(SCRUB, account).await?.is_some() => {
+                Ok(BucketOwner::Forgotten(account))
             }
-            None if self
-                .core
-                .existing_account(SCRUB, folder.account_of_inbox())
-                .await?
-                .is_some() =>
-            {
-                Ok(BucketOwner::Forgotten)
-            }
-            None => Ok(BucketOwner::Unknown),
+            _ => Ok(BucketOwner::Unknown),
         }
     }
 

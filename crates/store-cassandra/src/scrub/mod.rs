@@ -33,6 +33,7 @@
 
 mod bodies;
 mod directories;
+mod folders;
 mod healing;
 mod key_counts;
 mod maildrops;

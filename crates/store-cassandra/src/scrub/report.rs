@@ -70,7 +70,7 @@ counts! {
     Bodies: Size, "chunked_bodies", "bodies in chunks";
     /// Their chunks.
     Chunks: Size, "chunks", "chunks";
-    /// Directories of buckets, one for each mailbox.
+    /// Directories of buckets, one for each folder.
     Directories: Size, "directories", "directories of buckets";
     /// Buckets that they list.
     Listed: Size, "listed_buckets", "buckets listed";
@@ -97,6 +97,10 @@ counts! {
     Lifeless: Fixed, "lifeless_maildrops", "mailboxes whose directory did not name their account";
     /// Of these, fixed.
     Revived: Fixed, "maildrops_revived", "of these, fixed";
+    /// Folders with mail that the list of their account lacked.
+    UnnamedFolders: Fixed, "unnamed_folders", "folders with mail that their account did not list";
+    /// Of these, listed again.
+    NamedFolders: Fixed, "folders_listed_again", "of these, listed again";
     /// Directory rows that are not known to be in every data center.
     Unspread: Fixed, "waiting_for_healing", "buckets that may not be listed in every data center";
     /// Of these, listed everywhere.
@@ -212,7 +216,7 @@ impl Finding {
     pub(crate) fn of_bucket(count: Count, folder: FolderKey, bucket: MessageId) -> Self {
         Self {
             count,
-            account: Some(folder.account_of_inbox()),
+            account: folder.account_of_inbox(),
             bucket: Some(bucket),
             id: None,
             key: None,

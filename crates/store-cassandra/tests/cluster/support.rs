@@ -137,7 +137,7 @@ const DELETED_BY_THE_CLOCK: [&str; 5] = [
 ];
 
 /// The version of the schema.
-pub(crate) const SCHEMA: usize = 24;
+pub(crate) const SCHEMA: usize = 25;
 
 pub(crate) fn version_row(key: &str, version: usize) -> String {
     format!("INSERT INTO meta (k, v) VALUES ('{key}', '{version}') USING TIMESTAMP {version}")

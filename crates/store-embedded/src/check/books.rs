@@ -18,7 +18,7 @@ use crate::disk::SegmentNumber;
 use crate::index::Space;
 use crate::maildrop_row::MaildropRow;
 use crate::queue::entry_of;
-use crate::rows::{decode_number, decode_trashed, listed_id, trashed_id};
+use crate::rows::{decode_number, decode_trashed, listed_id, owned_body};
 use crate::segment::Extent;
 use crate::shared::Shared;
 
@@ -42,7 +42,7 @@ pub(super) fn compare(
     walk(shared, |space, key, value| match space {
         Space::Maildrop => {
             checked.listed += 1;
-            let id = listed_id(key);
+            let id = owned_body(space, key, value);
             if let Some(id) = id {
                 sums.add(id);
             }
@@ -50,7 +50,7 @@ pub(super) fn compare(
                 checked.report(CheckFault::Row("a mailbox"));
             }
         }
-        Space::Trash => match trashed_id(key).zip(decode_trashed(value)) {
+        Space::Trash => match owned_body(space, key, value).zip(decode_trashed(value)) {
             Some((id, _)) => sums.add(id),
             None => checked.report(CheckFault::Row("the trash")),
         },
@@ -126,10 +126,8 @@ fn count_owners(
     let mut owners: BTreeMap<MessageId, OwnerCount> = BTreeMap::new();
     walk(shared, |space, key, value| {
         let owned = match space {
-            Space::Maildrop => listed_id(key),
             Space::Queue => queued_id(key),
-            Space::Trash => trashed_id(key),
-            _ => None,
+            _ => owned_body(space, key, value),
         };
         if let Some(id) = owned.filter(is_counted) {
             owners.entry(id).or_default().counted += 1;

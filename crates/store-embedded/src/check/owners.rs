@@ -2,19 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{AccountId, EntryId, FolderKey, MessageId};
+use cassmail_mail::{AccountId, EntryId, MessageId};
 
 use super::{CheckFault, CheckReport, walk};
 use crate::OpenError;
-use crate::index::Space;
+use crate::folders::ownership::account_of_folder;
+use crate::index::{Snapshot, Space};
 use crate::queue::entry_of;
-use crate::rows::{folder_of, listed_id, trashed_id};
+use crate::rows::{folder_of, owned_body};
 use crate::shared::Shared;
+
+const FIND: &str = "find the owners of messages";
 
 /// A place that has a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MessageOwner {
-    /// The mailbox of this account.
+    /// A folder of this account.
     Mailbox(AccountId),
     /// The trash of this account.
     Trash(AccountId),
@@ -32,8 +35,9 @@ pub(super) fn find(shared: &Shared, checked: &mut CheckReport) -> Result<(), Ope
     }
 
     let mut without_key = BTreeMap::new();
-    walk(shared, |space, key, _| {
-        let Some((id, owner)) = ownership(space, key) else {
+    let snapshot = shared.snapshot(FIND).map_err(OpenError::other(FIND))?;
+    walk(shared, |space, key, value| {
+        let Some((id, owner)) = ownership(&*snapshot, space, key, value) else {
             return;
         };
         if let Some(owners) = checked.owners_of_faults.get_mut(&id) {
@@ -57,11 +61,17 @@ pub(super) fn find(shared: &Shared, checked: &mut CheckReport) -> Result<(), Ope
 }
 
 /// The message that a row of the index gives to an owner; `None` for other rows.
-fn ownership(space: Space, key: &[u8]) -> Option<(MessageId, MessageOwner)> {
-    let account = || folder_of(key).map(FolderKey::account_of_inbox);
+fn ownership(
+    snapshot: &dyn Snapshot,
+    space: Space,
+    key: &[u8],
+    value: &[u8],
+) -> Option<(MessageId, MessageOwner)> {
+    let body = || owned_body(space, key, value);
+    let account = || account_of_folder(snapshot, folder_of(key)?).ok().flatten();
     match space {
-        Space::Maildrop => Some((listed_id(key)?, MessageOwner::Mailbox(account()?))),
-        Space::Trash => Some((trashed_id(key)?, MessageOwner::Trash(account()?))),
+        Space::Maildrop => Some((body()?, MessageOwner::Mailbox(account()?))),
+        Space::Trash => Some((body()?, MessageOwner::Trash(account()?))),
         Space::Queue => entry_of(key).map(|entry| (entry.message, MessageOwner::Queue(entry))),
         _ => None,
     }

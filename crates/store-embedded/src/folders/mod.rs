@@ -1,7 +1,10 @@
-//! UIDs and flags. Both are in the row with which a folder lists a message, so they go with it.
+//! Folders, UIDs and flags. UID and flags are in the row with which a folder lists a message, so
+//! they go with it.
 //!
 //! | question | file |
 //! |---|---|
+//! | when does a folder exist? | `ownership.rs` |
+//! | why does a MOVE write no body? | `row_copies.rs` |
 //! | when does UIDVALIDITY change? | `epoch.rs` |
 //! | when does a message get its UID? | `refresh.rs` |
 //! | how does a session learn of a change? | `open_folders.rs` |
@@ -9,28 +12,32 @@
 
 mod epoch;
 mod open_folders;
+pub(crate) mod ownership;
 mod refresh;
+mod row_copies;
 mod uid_lists;
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use cassmail_mail::{Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime};
-use cassmail_store::folders::{ChangeSignal, MailFolders, OpenFolder, UidEpoch};
+use cassmail_mail::{
+    AccountId, Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime,
+};
+use cassmail_store::folders::{ChangeSignal, MailFolders, OpenFolder, RowCopies, UidEpoch};
 use cassmail_store::{ErrorKind, StoreError, StoreFuture, Timeout};
 
 pub(crate) use self::epoch::with_ended_epoch;
 pub(crate) use self::open_folders::OpenFolders;
 use self::open_folders::SharedFolder;
+use self::ownership::{folder_exists, ownership_rows};
 use self::refresh::REFRESH;
 use self::uid_lists::chosen_validity;
 use crate::Embedded;
 use crate::format::Format;
-use crate::index::{RowKey, Space};
 use crate::maildrop_row::MaildropRow;
-use crate::rows::{account_key, maildrop_key};
+use crate::rows::maildrop_key;
 use crate::shared::{Shared, Verb, damaged_row, unreadable};
-use crate::writer::Group;
+use crate::writer::{Group, StepError};
 
 /// Rows that get their UID or their flags in one step. Deliveries wait for a step.
 const MAX_UPDATES_PER_STEP: usize = 500;
@@ -42,6 +49,35 @@ impl MailFolders for Embedded {
 
     fn has_served_imap(&self) -> StoreFuture<'_, bool> {
         Box::pin(async { epoch::exists(&self.shared) })
+    }
+
+    fn create_folder(&self, account: AccountId, folder: FolderKey) -> StoreFuture<'_, ()> {
+        const VERB: Verb = "create a folder";
+        let step = move |group: &mut Group<'_>| {
+            if !folder_exists(&group.batch, account.inbox())? {
+                return Err(StepError::MISSING);
+            }
+            if !folder_exists(&group.batch, folder)? {
+                for (key, value) in ownership_rows(account, folder) {
+                    group.batch.put(key, value);
+                }
+            }
+            Ok(())
+        };
+        Box::pin(async move {
+            self.shared.raise_format(VERB, Format::IMAP).await?;
+            self.write_rows(VERB, step).await
+        })
+    }
+
+    fn copy_rows(&self, copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
+        const VERB: Verb = "copy messages";
+        let size = size_of_val(copies.messages.as_slice());
+        let step = move |group: &mut Group<'_>| row_copies::copy_rows(group, copies);
+        Some(Box::pin(async move {
+            self.shared.raise_format(VERB, Format::IMAP).await?;
+            self.shared.change(VERB, size, step).await
+        }))
     }
 
     fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>> {
@@ -114,16 +150,17 @@ impl MailFolders for Embedded {
         const VERB: Verb = "read the flags of a message";
         Box::pin(async move {
             let snapshot = self.shared.snapshot(VERB)?;
-            let get = |(space, key): RowKey| {
-                let value = snapshot.get(space, &key);
-                let value = value.map_err(|error| unreadable(VERB, error))?;
-                value.ok_or_else(|| StoreError::new(ErrorKind::Missing, VERB))
-            };
+            let missing = || StoreError::new(ErrorKind::Missing, VERB);
 
             // The rows of a removed account stay until the cleaner reaches them.
-            get(account_key(Space::Profile, folder.account_of_inbox()))?;
+            if !folder_exists(&*snapshot, folder).map_err(|error| unreadable(VERB, error))? {
+                return Err(missing());
+            }
 
-            let value = get(maildrop_key(folder, id))?;
+            let (space, key) = maildrop_key(folder, id);
+            let value = snapshot.get(space, &key);
+            let value = value.map_err(|error| unreadable(VERB, error))?;
+            let value = value.ok_or_else(missing)?;
             let row = MaildropRow::decode(&value).ok_or_else(|| damaged_row(VERB))?;
             Ok(row.attributes)
         })

@@ -128,6 +128,18 @@ impl OpenFolders {
         Ok((Arc::clone(&watched.folder), watched.signals.subscribe()))
     }
 
+    /// Gives the view of a folder the UIDVALIDITY that was just stored, if the folder is open.
+    pub(super) fn set_validity(&self, key: FolderKey, chosen: ChosenValidity) {
+        let folders = self.folders.lock();
+        let open = folders.get(&key).map(|watched| Arc::clone(&watched.folder));
+        drop(folders);
+
+        if let Some((folder, numbering)) = open.zip(self.numbering.get()) {
+            let validity = numbering.epoch.validity_of(key, Some(chosen));
+            Arc::make_mut(&mut folder.view.lock()).set_validity(validity);
+        }
+    }
+
     /// Forgets a folder when its last session has closed it.
     pub(super) fn close(&self, key: FolderKey) {
         if let Entry::Occupied(mut watched) = self.folders.lock().entry(key) {

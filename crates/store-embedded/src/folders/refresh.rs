@@ -13,11 +13,12 @@ use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
 
 use super::MAX_UPDATES_PER_STEP;
 use super::open_folders::{ChangedRows, RowIds, SharedFolder, keep_changes, take_changes};
+use super::ownership::folder_exists;
 use crate::decode::Decoder;
 use crate::index::{RowKey, Snapshot, Space, go_on_while};
 use crate::maildrop_row::MaildropRow;
 use crate::maildrops::MAX_DIRECTLY_LISTED;
-use crate::rows::{account_key, listed_id, maildrop_key, uid_next_key};
+use crate::rows::{listed_id, maildrop_key, uid_next_key};
 use crate::shared::{Shared, Verb, damaged_row, engine, unreadable};
 use crate::writer::{Group, StepError};
 
@@ -94,16 +95,12 @@ async fn number(shared: &Shared, folder: &SharedFolder, ids: Vec<MessageId>) -> 
 
 /// The next UID of a folder. Fails if the folder does not exist.
 pub(super) fn stored_uid_next(group: &Group<'_>, folder: FolderKey) -> Result<Uid, StepError> {
-    if group.batch.get(&profile_key(folder))?.is_none() {
+    if !folder_exists(&group.batch, folder)? {
         return Err(StepError::MISSING);
     }
 
     let stored = group.batch.get(&uid_next_key(folder))?;
     decode_uid_next(stored.as_deref()).ok_or(StepError::CORRUPT)
-}
-
-pub(super) fn profile_key(folder: FolderKey) -> RowKey {
-    account_key(Space::Profile, folder.account_of_inbox())
 }
 
 /// A folder without the row has given no UID. None if the row is damaged.
@@ -151,7 +148,7 @@ impl FolderRows {
 
     /// Fails if the folder does not exist: a client would take an empty view for removed mail.
     fn begin(snapshot: &dyn Snapshot, folder: FolderKey) -> StoreResult<Self> {
-        if get(snapshot, &profile_key(folder))?.is_none() {
+        if !folder_exists(snapshot, folder).map_err(|error| unreadable(REFRESH, error))? {
             return Err(StoreError::new(ErrorKind::Missing, REFRESH));
         }
 

@@ -10,7 +10,8 @@ use cassmail_store::folders::{
 use cassmail_store::{ErrorKind, StoreError, StoreFuture, StoreResult};
 
 use super::epoch::EpochRow;
-use super::refresh::{decode_uid_next, profile_key, stored_uid_next};
+use super::ownership::folder_exists;
+use super::refresh::{decode_uid_next, stored_uid_next};
 use crate::Embedded;
 use crate::decode::Decoder;
 use crate::format::Format;
@@ -48,13 +49,17 @@ impl UidLists for Embedded {
 
     fn set_validity(&self, folder: FolderKey, chosen: ChosenValidity) -> StoreFuture<'_, ()> {
         let step = move |group: &mut Group<'_>| {
-            if group.batch.get(&profile_key(folder))?.is_none() {
+            if !folder_exists(&group.batch, folder)? {
                 return Err(StepError::MISSING);
             }
             group.batch.put(validity_key(folder), encode(chosen));
             Ok(())
         };
-        Box::pin(self.shared.change("set the UIDVALIDITY", 0, step))
+        Box::pin(async move {
+            self.shared.change("set the UIDVALIDITY", 0, step).await?;
+            self.shared.open_folders.set_validity(folder, chosen);
+            Ok(())
+        })
     }
 }
 
@@ -76,7 +81,7 @@ fn adopt(group: &mut Group<'_>, folder: FolderKey, adopted: &AdoptedUids) -> Res
 }
 
 fn read_list(snapshot: &dyn Snapshot, folder: FolderKey) -> StoreResult<UidList> {
-    if get(snapshot, LIST, &profile_key(folder))?.is_none() {
+    if !folder_exists(snapshot, folder).map_err(|error| unreadable(LIST, error))? {
         return Err(StoreError::new(ErrorKind::Missing, LIST));
     }
 

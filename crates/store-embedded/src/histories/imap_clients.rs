@@ -121,7 +121,7 @@ impl ImapClients {
             let before = self.possible_attributes(account, id);
             let after = before.iter().map(|attributes| Attributes {
                 flags: change.apply(&attributes.flags),
-                date: attributes.date,
+                ..*attributes
             });
 
             let possible = match is_done {

@@ -253,6 +253,7 @@ pub(super) fn attributes_at_commit(account: AccountId, id: MessageId) -> Attribu
         date: Some(InternalDate {
             seconds: hash.cast_signed(),
         }),
+        origin: None,
     }
 }
 

@@ -7,7 +7,6 @@
 //! row points to.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::MoreWork;
@@ -15,15 +14,13 @@ use super::bodies::{Bodies, SegmentPin};
 use super::candidates::{Candidates, is_mostly_dead};
 use super::fatal_error::{FatalError, StepError};
 use super::group::{Group, MovedRecord};
+use super::leaving::empty_a_leaving_folder;
 use crate::disk::{SegmentFile, SegmentNumber};
-use crate::index::{IndexError, RowChange, Snapshot, Space, go_on_while};
-use crate::rows::{account_of, listed_id, segment_key, trashed_id};
+use crate::index::{IndexError, RowChange, Snapshot};
+use crate::rows::segment_key;
 use crate::segment::{
     Extent, PREAMBLE_SIZE, Position, ReadError, Record, read_header, read_record,
 };
-
-/// Messages of a removed account that one step removes.
-const MAX_REMOVALS_PER_STEP: usize = 1000;
 
 /// Records that one step reads, live or not.
 const MAX_RECORDS_PER_STEP: u32 = 4096;
@@ -80,7 +77,7 @@ impl Cleaning {
 
     /// Does a step of maintenance as a part of a group.
     pub(super) fn step(&mut self, group: &mut Group<'_>) -> Result<MoreWork, FatalError> {
-        let leaving = tolerate(group.step(empty_a_leaving_maildrop), MoreWork::No)?;
+        let leaving = tolerate(group.step(empty_a_leaving_folder), MoreWork::No)?;
         self.finish_moves(group)?;
         if self.walk.is_none() && self.moves.is_empty() {
             self.seal_an_idle_head(group)?;
@@ -256,39 +253,6 @@ fn tolerate<T>(done: Result<T, StepError>, otherwise: T) -> Result<T, FatalError
             Ok(otherwise)
         }
     }
-}
-
-/// Removes up to `MAX_REMOVALS_PER_STEP` messages of an account that was removed.
-fn empty_a_leaving_maildrop(group: &mut Group<'_>) -> Result<MoreWork, StepError> {
-    let base = Arc::clone(group.batch.base());
-    let mut leaving = None;
-    base.scan(Space::Leaving, &[], None, &mut |key, _| {
-        leaving = Some(key.to_vec());
-        ControlFlow::Break(())
-    })?;
-    let Some(key) = leaving else {
-        return Ok(MoreWork::No);
-    };
-    let inbox = account_of(&key).ok_or(StepError::CORRUPT)?.inbox();
-
-    let mut ids = Vec::new();
-    base.scan(Space::Maildrop, &inbox.to_key(), None, &mut |key, _| {
-        ids.extend(listed_id(key));
-        go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
-    })?;
-    base.scan(Space::Trash, &inbox.to_key(), None, &mut |key, _| {
-        ids.extend(trashed_id(key));
-        go_on_while(ids.len() < MAX_REMOVALS_PER_STEP)
-    })?;
-
-    if ids.len() < MAX_REMOVALS_PER_STEP {
-        group.batch.remove((Space::Leaving, key));
-    }
-    for id in ids {
-        group.remove_listed(inbox, id, None)?;
-        group.purge(inbox, id)?;
-    }
-    Ok(MoreWork::Yes)
 }
 
 enum CopyError {

@@ -15,8 +15,8 @@ use crate::disk::SegmentNumber;
 use crate::index::Snapshot;
 use crate::maildrop_row::MaildropRow;
 use crate::rows::{
-    AddedMessage, MessageOwner, MessageRow, decode_number, maildrop_key, message_key, segment_key,
-    trash_key,
+    AddedMessage, MessageOwner, MessageRow, decode_number, maildrop_key, message_key, owned_body,
+    segment_key, trash_key,
 };
 use crate::segment::{Extent, Position, Record};
 use crate::shared::Verb;
@@ -177,7 +177,7 @@ impl<'w> Group<'w> {
         self.listings.push(folder, change);
 
         let Some(times) = trash else {
-            return self.release(id);
+            return self.release(MaildropRow::decode_body(id, &row));
         };
         self.batch
             .put(trash_key(folder, id), [times.encode(), row].concat());
@@ -187,12 +187,22 @@ impl<'w> Group<'w> {
     /// Deletes a message from one trash; returns whether it was there.
     pub(crate) fn purge(&mut self, folder: FolderKey, id: MessageId) -> Result<bool, StepError> {
         let key = trash_key(folder, id);
-        let is_there = self.batch.get(&key)?.is_some();
-        if is_there {
-            self.batch.remove(key);
-            self.release(id)?;
-        }
-        Ok(is_there)
+        let Some(row) = self.batch.get(&key)? else {
+            return Ok(false);
+        };
+
+        let body = owned_body(key.0, &key.1, &row).unwrap_or(id);
+        self.batch.remove(key);
+        self.release(body)?;
+        Ok(true)
+    }
+
+    /// Counts one owner more of a message that has one.
+    pub(crate) fn retain(&mut self, id: MessageId) -> Result<(), StepError> {
+        let mut row = self.message(id)?.ok_or(StepError::CORRUPT)?;
+        row.owners = row.owners.saturating_add(1);
+        self.batch.put(message_key(id), row.encode());
+        Ok(())
     }
 
     /// Counts one owner less. With its last owner, the message becomes dead in the same group.

@@ -31,6 +31,7 @@ mod candidates;
 mod cleaning;
 mod fatal_error;
 mod group;
+mod leaving;
 mod listing_changes;
 mod parallel_sync;
 mod write_batch;
@@ -51,7 +52,7 @@ use listing_changes::ListingChanges;
 #[cfg(test)]
 pub(crate) use parallel_sync::SimulatedSync;
 pub(crate) use parallel_sync::{ParallelSync, SyncThread};
-use write_batch::WriteBatch;
+pub(crate) use write_batch::WriteBatch;
 
 use crate::disk::{Ballast, SegmentNumber};
 use crate::folder::Lock;

@@ -6,6 +6,7 @@ use cassmail_mail::{AccountId, UnixTime};
 use cassmail_store::encryption::{KeyState, use_key};
 use cassmail_store::{ErrorKind, ReadScope, Reason, Store as _};
 use cassmail_store_contract::{key_id, set_keys};
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{Mail, TestStore, segments};
@@ -73,11 +74,10 @@ async fn after_a_salvage_the_keys_are_required_and_mail_waits_for_a_current_one(
     let (test, account, mut mails) = encrypted_store(folder.path()).await;
     test.store.close().await.unwrap();
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!(report.keys, [1, 2].map(key_id).into());
 
     let test = test.opened_again().unwrap();
-    test.account("ann").await;
     let state = KeyState::read(&*test.store, ReadScope::Local)
         .await
         .unwrap();

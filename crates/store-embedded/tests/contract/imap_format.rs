@@ -9,6 +9,7 @@ use cassmail_store::folders::MailFolders as _;
 use cassmail_store::trash::{Trash as _, TrashTimes};
 use cassmail_store::{ErrorKind, Reason, Store as _};
 use cassmail_store_contract::{key_id, set_keys};
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::{Diagnosis, diagnose, restore_format, salvage};
 
 use crate::format_backup::backup_in;
@@ -60,6 +61,7 @@ async fn upload(test: &TestStore, account: AccountId) {
     let attributes = Attributes {
         flags: SystemFlag::Seen.into(),
         date: None,
+        origin: None,
     };
     let owners = vec![Owner {
         attributes,
@@ -132,11 +134,10 @@ async fn after_a_salvage_mail_is_deferred_only_if_encryption_was_used() {
         test.store.close().await.unwrap();
         let has_keys = events.contains(&Encryption);
 
-        let report = salvage(folder.path()).unwrap();
+        let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
         assert_eq!(report.defers_mail, has_keys, "{events:?}");
 
         let test = test.opened_again().unwrap();
-        test.account("alice").await;
         let refusal = test.try_deliver(alice, 100).await.err();
         let no_key = ErrorKind::Unavailable(Reason::NoCurrentKey);
         assert_eq!(

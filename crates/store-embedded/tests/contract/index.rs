@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cassmail_mail::AccountId;
 use cassmail_store::{Accounts as _, Store as _};
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::{Embedded, Options, Pace, salvage};
 
 use crate::options;
@@ -176,14 +177,9 @@ async fn damaged_tables_never_panic_and_can_be_salvaged() {
         }
         fs::write(path, octets).unwrap();
     }
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!(report.messages, 50);
     let test = TestStore::open(folder.path());
-    let created = test
-        .store
-        .create_account(crate::test_store::new_account("alice"))
-        .await;
-    assert_eq!(created.unwrap(), alice);
     test.assert_has(alice, &mails).await;
     test.store.close().await.unwrap();
 }

@@ -23,6 +23,7 @@ pub(crate) fn attributes_at_commit(id: MessageId) -> Attributes {
     Attributes {
         flags: SystemFlag::Draft.into(),
         date: Some(InternalDate { seconds: 1000 }),
+        origin: None,
     }
 }
 

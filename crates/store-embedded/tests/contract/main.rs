@@ -20,6 +20,7 @@ mod locking;
 mod queue;
 mod room;
 mod salvage;
+mod shared_bodies;
 mod test_store;
 mod uid_validity;
 mod zeros;

@@ -13,6 +13,7 @@ use cassmail_mail::{
 };
 use cassmail_store::queue::{Attempt, EntryState, Notify, Queue as _, QueueEntry, RecipientState};
 use cassmail_store::{Maildrops as _, Store as _};
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::{Diagnosis, diagnose, restore_format, salvage};
 
 use crate::test_store::{STORE_TIMEOUT, TestStore, drain, noise, owner};
@@ -178,7 +179,7 @@ async fn salvage_restores_queued_mail_and_holds_it() {
     test.store.close().await.unwrap();
     fs::rename(folder.path().join("index"), folder.path().join("away")).unwrap();
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!(
         (report.messages, report.incomplete, report.queued),
         (2, 0, 4)

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId, Owner, UnixTime};
 use cassmail_store::directory::{Change, Credentials};
 use cassmail_store::{Accounts as _, Maildrops as _, Store as _};
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{
@@ -72,7 +73,7 @@ async fn salvage_restores_all_mail_unchanged() {
     test.store.close().await.unwrap();
     lose_the_index(folder.path());
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!(report.messages, 122);
     assert_eq!(report.incomplete, 0);
     assert!(report.damage.is_empty(), "{:?}", report.damage);
@@ -121,7 +122,7 @@ async fn an_account_keeps_its_generation() {
     test.store.close().await.unwrap();
     lose_the_index(folder.path());
 
-    salvage(folder.path()).unwrap();
+    salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     let test = TestStore::open(folder.path());
     let entry = test.store.resolve(address("alice")).await.unwrap().unwrap();
     assert_eq!(entry.generation(), 7);
@@ -151,7 +152,7 @@ async fn a_renamed_account_is_not_taken_for_a_removed_one() {
     test.store.close().await.unwrap();
     lose_the_index(folder.path());
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     let recognized: Vec<_> = report.accounts.into_iter().collect();
     assert_eq!(recognized, [alice, ann]);
     let test = TestStore::open(folder.path());
@@ -165,14 +166,13 @@ async fn mail_of_an_unknown_account_is_kept_until_the_account_is_created() {
     let folder = tempfile::tempdir().unwrap();
     let test = TestStore::open(folder.path());
     let carol = test.account("carol").await;
-    // The recipient is an alias or missing: neither tells the address of the account.
+    // The recipient is an alias, which does not tell the address of the account.
     send(&test, vec![named(carol, "sales@example.org")], 2000).await;
-    send(&test, vec![owner(carol)], 2000).await;
     let before = everything(&test, &[carol]).await;
     test.store.close().await.unwrap();
     lose_the_index(folder.path());
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!(report.unknown_accounts, 1);
     assert!(report.accounts.is_empty());
     let test = TestStore::open(folder.path());
@@ -204,7 +204,7 @@ async fn damage_inside_a_segment_costs_only_the_damaged_mail() {
     octets[third] ^= 1;
     fs::write(file, octets).unwrap();
 
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert!((86..=88).contains(&report.messages), "{report:?}");
     assert!(!report.damage.is_empty());
     let name = file.file_name().unwrap().to_str().unwrap();
@@ -227,7 +227,7 @@ async fn salvage_can_be_repeated_and_keeps_the_old_index() {
     test.store.close().await.unwrap();
     fs::write(folder.path().join("index").join("mark"), "the old one").unwrap();
     for round in 1..=3 {
-        let report = salvage(folder.path()).unwrap();
+        let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
         assert_eq!(report.messages, 1);
         let kept = folder.path().join(format!("index.lost-{round}"));
         assert!(kept.is_dir());
@@ -252,7 +252,7 @@ async fn a_message_named_twice_for_one_account_is_counted_once() {
     let before = everything(&test, &[alice]).await;
     test.store.close().await.unwrap();
     lose_the_index(folder.path());
-    salvage(folder.path()).unwrap();
+    salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     let test = TestStore::open(folder.path());
     assert!(everything(&test, &[alice]).await == before);
     test.assert_sound().await;
@@ -274,7 +274,7 @@ async fn a_lost_format_file_is_restored() {
     let before = everything(&test, &[alice]).await;
     test.store.close().await.unwrap();
     fs::remove_file(folder.path().join("FORMAT")).unwrap();
-    salvage(folder.path()).unwrap();
+    salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     let test = TestStore::open(folder.path());
     assert!(everything(&test, &[alice]).await == before);
     test.store.close().await.unwrap();

@@ -7,6 +7,7 @@ use std::path::Path;
 use cassmail_mail::{AccountId, Attributes, FolderView, UnixTime};
 use cassmail_store::Store as _;
 use cassmail_store::folders::MailFolders as _;
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{TestStore, contents};
@@ -128,9 +129,8 @@ async fn a_salvaged_store_has_a_higher_validity_and_no_flags() {
     let served = test.view(alice, second(0)).await;
     test.store.close().await.unwrap();
 
-    salvage(folder.path()).unwrap();
+    salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     let test = test.opened_again().unwrap();
-    test.account("alice").await;
 
     let salvaged = test.view(alice, second(1)).await;
     assert!(salvaged.validity() > served.validity());

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use cassmail_mail::AccountId;
 use cassmail_store::Store as _;
+use cassmail_store_embedded::SalvageDestination;
 use cassmail_store_embedded::salvage;
 
 use crate::test_store::{Mail, TestStore, segments, until};
@@ -68,7 +69,7 @@ async fn salvage_does_not_report_zeros_as_damage() {
     let folder = tempfile::tempdir().unwrap();
     let (test, _, _) = store_with_zeros(folder.path()).await;
     test.store.abandon();
-    let report = salvage(folder.path()).unwrap();
+    let report = salvage(folder.path(), SalvageDestination::Inbox).unwrap();
     assert_eq!((report.messages, report.incomplete), (2, 0));
     assert!(report.damage.is_empty(), "{:?}", report.damage);
 }

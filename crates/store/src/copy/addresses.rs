@@ -5,8 +5,8 @@ use parking_lot::Mutex;
 
 use super::{Copier, CopyError, CopyFault, PAGE_SIZE};
 use crate::directory::{AddressEntry, Adoption};
-use crate::sets::SetOwner;
-use crate::{ErrorKind, Store, StoreError, StoreResult};
+use crate::sets::{ItemSet, SetOwner};
+use crate::{ErrorKind, MailboxView, Store, StoreError, StoreResult, count_usage};
 
 impl Copier<'_> {
     /// Returns the accounts whose mail has to be copied.
@@ -78,17 +78,20 @@ impl Copier<'_> {
 
         let account = self.source.account(id).await.map_err(CopyError::Source)?;
         if account.is_none() && self.may_replace().await? {
-            let messages = self
-                .target
-                .list(id.inbox())
-                .await
-                .map_err(CopyError::Target)?;
-            self.report.lock().removed += messages.len() as u64;
-            self.clear_sets(SetOwner::Account(id)).await?;
-            self.target
-                .remove_account(address)
-                .await
-                .map_err(CopyError::Target)?;
+            let usage = count_usage(&**self.target, id, MailboxView::default()).await;
+            self.report.lock().removed += usage.map_err(CopyError::Target)?.messages;
+
+            // The removal finds the folders in their list, so that goes last.
+            let folder_list = ItemSet::MailFolders(id);
+            for set in SetOwner::Account(id).sets() {
+                if set != folder_list {
+                    set.clear(&**self.target).await.map_err(CopyError::Target)?;
+                }
+            }
+            let removed = self.target.remove_account(address).await;
+            removed.map_err(CopyError::Target)?;
+            let cleared = folder_list.clear(&**self.target).await;
+            cleared.map_err(CopyError::Target)?;
         }
         Ok(())
     }

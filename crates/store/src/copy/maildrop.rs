@@ -1,4 +1,4 @@
-//! Copies the mail of one account: writes the missing messages, then reads them back.
+//! Copies the mail of one folder: writes the missing messages, then reads them back.
 //!
 //! A message keeps its id, unless the target has a body with this id for another owner: then it
 //! gets an id of its own, the same in every repetition, with the same time.
@@ -14,7 +14,7 @@ use super::transfer::{Checksum, Transfer, TransferOutcome, checksum_of, missing_
 use super::uids::CopiedFolder;
 use super::{Copier, CopyError, CopyFault, MessageFault};
 use crate::folders::UidList;
-use crate::{Reason, Store, StoreError, StoreResult};
+use crate::{ErrorKind, Reason, Store, StoreError, StoreResult};
 
 /// Messages that are removed within one timeout.
 const MAX_REMOVALS: usize = 1000;
@@ -93,19 +93,30 @@ impl Copier<'_> {
         &self,
         address: &Address,
         account: AccountId,
+        folder: FolderKey,
     ) -> Result<(), CopyError> {
-        let inbox = account.inbox();
-        let wanted = self.source.list(inbox).await;
+        let wanted = self.source.list(folder).await;
         let wanted = wanted.map_err(CopyError::Source)?;
         let Some(stores) = self.imap else {
             if !wanted.is_empty() || self.mirror.is_some() {
-                self.copy_messages(address, account, &wanted, None).await?;
+                self.copy_messages(address, account, folder, &wanted, None)
+                    .await?;
             }
             return Ok(());
         };
 
-        let uid_list = stores.source_list(inbox).await?;
-        let copied = self.copy_messages(address, account, &wanted, Some(&uid_list));
+        let uid_list = match stores.source_list(folder).await {
+            // A crash has left only the entry of the folder.
+            Err(CopyError::Source(error))
+                if error.kind() == ErrorKind::Missing
+                    && !folder.is_inbox()
+                    && wanted.is_empty() =>
+            {
+                return Ok(());
+            }
+            uid_list => uid_list?,
+        };
+        let copied = self.copy_messages(address, account, folder, &wanted, Some(&uid_list));
         let mut copied = copied.await?;
 
         // While replicas may lack data, a store reads more of them for IMAP.
@@ -118,20 +129,20 @@ impl Copier<'_> {
     }
 
     /// Writes and verifies the messages. New ones get their flags and dates from `uid_list`.
-    async fn copy_messages(
+    pub(super) async fn copy_messages(
         &self,
         address: &Address,
         account: AccountId,
+        folder: FolderKey,
         wanted: &[MaildropEntry],
         uid_list: Option<&UidList>,
     ) -> Result<CopiedFolder, CopyError> {
-        let inbox = account.inbox();
         let mut states = vec![CopyState::Unread; wanted.len()];
-        let mut listed = self.listed(account, inbox).await?;
+        let mut listed = self.listed(account, folder).await?;
         self.remove_others(wanted, &listed).await?;
 
         let own = |entry: &MaildropEntry| Transfer {
-            folder: inbox,
+            folder,
             from: entry.id,
             to: entry.id,
             uidl: entry.imported_uidl.as_deref().cloned(),
@@ -153,7 +164,7 @@ impl Copier<'_> {
         let is_complete = self.verify(address, wanted, &states, &listed).await?;
         let target_id = |entry: &MaildropEntry| Some((entry.id, listed.id_of(entry)?));
         Ok(CopiedFolder {
-            key: inbox,
+            key: folder,
             target_ids: wanted.iter().filter_map(target_id).collect(),
             is_complete,
         })
@@ -379,7 +390,7 @@ async fn settle<T: 'static>(
             Ok(())
         }
         Some(Err(error)) => {
-            let engine = crate::ErrorKind::Unavailable(Reason::Engine);
+            let engine = ErrorKind::Unavailable(Reason::Engine);
             let failed: StoreResult<()> = Err(StoreError::caused(engine, "copy a message", error));
             failed.map_err(CopyError::Target)
         }

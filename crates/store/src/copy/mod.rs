@@ -1,9 +1,9 @@
 //! Copies one store into another, using only the store traits.
 //!
 //! The order is: administrators, tokens, domains and sets (`settings.rs`); address records with
-//! their accounts (`addresses.rs`); the mail of each account, read back as soon as it is written
-//! (`maildrop.rs`); at the end all records once more. Each step can be repeated, so a copy that was
-//! interrupted is started again from the beginning: existing data is not written again.
+//! their accounts (`addresses.rs`); the folders of each account (`folders.rs`) and their mail, read
+//! back as soon as it is written (`maildrop.rs`); at the end all records once more. Each step can
+//! be repeated, so an interrupted copy is started again: existing data is not written again.
 //!
 //! Of each message, the target gets the bytes that its owner gets, the unique id and the order.
 //! The id stays too, except for a message of several owners in a store that has one body for an id:
@@ -23,6 +23,7 @@
 
 mod addresses;
 mod encryption;
+mod folders;
 mod maildrop;
 mod passes;
 mod progress;
@@ -158,14 +159,20 @@ impl Copier<'_> {
 
     async fn copy_account(&self, address: Address, id: AccountId) -> Result<(), CopyError> {
         self.copy_settings_of(id).await?;
-        self.copy_maildrop(&address, id).await?;
-        match trash_usage(&**self.source, id.inbox(), Purge::All).await {
-            Ok(trash) => self.report.lock().trashed += trash.messages,
-            // A damaged trash must not keep the mail from leaving its store.
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.report.lock().damaged_trash.push(address);
+
+        let mut has_damaged_trash = false;
+        for folder in self.copy_folder_list(&address, id).await? {
+            self.copy_maildrop(&address, id, folder).await?;
+            match trash_usage(&**self.source, folder, Purge::All).await {
+                Ok(trash) => self.report.lock().trashed += trash.messages,
+                // A damaged trash must not keep the mail from leaving its store.
+                Err(error) if error.kind() == ErrorKind::Corrupt => has_damaged_trash = true,
+                Err(error) => return Err(CopyError::Source(error)),
             }
-            Err(error) => return Err(CopyError::Source(error)),
+        }
+
+        if has_damaged_trash {
+            self.report.lock().damaged_trash.push(address);
         }
         self.progress.account_is_done();
         Ok(())

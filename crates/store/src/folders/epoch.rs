@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use cassmail_mail::{AccountId, Uid, UidValidity, UnixTime};
+use cassmail_mail::{FolderKey, Uid, UidValidity, UnixTime};
 
 /// 2026-01-01 00:00:00 UTC, from which epochs are counted.
 const ORIGIN: u64 = 1_767_225_600;
@@ -47,12 +47,17 @@ impl UidEpoch {
         UnixTime::from_secs(ORIGIN + u64::from(self.0))
     }
 
-    /// The UIDVALIDITY of an INBOX. Another account at the same address has another one.
-    pub fn validity_of_inbox(self, account: AccountId) -> UidValidity {
-        // The ID is a hash already.
-        let [a, b, c, d, ..] = account.to_key();
-        let hash = within_range(u32::from_be_bytes([a, b, c, d]).into());
-        UidValidity(NonZeroU32::MIN.saturating_add(hash.saturating_add(self.0)))
+    /// The UIDVALIDITY of a folder for which none was chosen. Another account at the same address
+    /// has another one, and a later folder of the same account a higher one.
+    pub fn default_validity(self, folder: FolderKey) -> UidValidity {
+        let sum = folder.validity_offset().saturating_add(self.0);
+        UidValidity(NonZeroU32::MIN.saturating_add(sum))
+    }
+
+    /// The seconds since the epoch has begun.
+    pub fn age(self, now: UnixTime) -> u32 {
+        let seconds = now.since(self.begins_at()).as_secs().min(RANGE);
+        u32::try_from(seconds).unwrap_or_default()
     }
 
     /// The lowest UID that a process gives which begins now: the age of the epoch in seconds.
@@ -60,11 +65,7 @@ impl UidEpoch {
     /// A store cannot notice that its files were replaced by a snapshot. But few folders get more
     /// than a message each second, so the UIDs that it has forgotten are below this one.
     pub fn lowest_new_uid(self, now: UnixTime) -> Uid {
-        let age = now.since(self.begins_at()).as_secs().min(RANGE);
-        u32::try_from(age)
-            .ok()
-            .and_then(Uid::new)
-            .unwrap_or(Uid::FIRST)
+        Uid::new(self.age(now)).unwrap_or(Uid::FIRST)
     }
 }
 
@@ -82,13 +83,13 @@ mod tests {
 
     #[test]
     fn a_store_that_replaces_a_served_one_has_a_higher_validity() {
-        let account = AccountId::from_key([0xff; 16]);
+        let inbox = FolderKey::from_key([0xff; 16]);
         let first = UidEpoch::beginning(NOW, None);
         let served_at = first.begins_at().after(Duration::from_micros(1));
         let second = UidEpoch::beginning(served_at, None);
 
-        assert!(second.validity_of_inbox(account) > first.validity_of_inbox(account));
-        assert!(second.validity_of_inbox(account).0.get() < 1 << 31);
+        assert!(second.default_validity(inbox) > first.default_validity(inbox));
+        assert!(second.default_validity(inbox).0.get() < 1 << 31);
     }
 
     #[test]

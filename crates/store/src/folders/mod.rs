@@ -1,4 +1,4 @@
-//! What IMAP needs of a store: UIDs, flags, and word of changes.
+//! What IMAP needs of a store: folders, UIDs, flags, and word of changes.
 //!
 //! A delivery gives no UID. A message gets one when a session refreshes its folder, so deliveries
 //! and POP3 pay nothing for IMAP. Messages are added and removed by the verbs of
@@ -6,7 +6,10 @@
 
 mod change_signal;
 mod epoch;
+mod list;
+mod list_changes;
 mod removal_notices;
+mod subscriptions;
 mod summaries;
 mod uid_list;
 
@@ -19,9 +22,14 @@ use cassmail_mail::{
 
 pub use self::change_signal::{ChangeSignal, ChangeSignals};
 pub use self::epoch::UidEpoch;
+pub use self::list::{FolderEntry, FolderList, add_folder, folder_entry, put_folder_entries};
+pub use self::list_changes::{FolderListError, MAX_FOLDERS, Renaming, is_within_limit};
 pub use self::removal_notices::RemovalNotices;
+pub use self::subscriptions::{SUBSCRIBED, put_subscription, subscriptions};
 pub use self::summaries::{MAX_SUMMARY_SIZE, NewSummary, SummaryCache};
-pub use self::uid_list::{AdoptedUids, ChosenValidity, UidList, UidListEntry, UidLists};
+pub use self::uid_list::{
+    AdoptedUids, ChosenValidity, UidList, UidListEntry, UidLists, uid_list_if_any,
+};
 use crate::{StoreFuture, Timeout};
 
 /// The UIDs and flags of all mail folders.
@@ -38,6 +46,24 @@ pub trait MailFolders: UidLists {
     ///
     /// *Cancel*: harmless.
     fn has_served_imap(&self) -> StoreFuture<'_, bool>;
+
+    /// Makes a folder of an account exist, until that account is removed. An INBOX needs no call.
+    /// Use [`add_folder`], so that the folder is in its list before it can have mail.
+    ///
+    /// *Promise*: on return it is durable, and the folder takes mail. It works in a full store.
+    /// *Retry*: harmless, at any time. *Crash*: the folder exists or not. *Errors*: `Missing` when
+    /// the account does not exist. *Cancel*: as a crash.
+    fn create_folder(&self, account: AccountId, folder: FolderKey) -> StoreFuture<'_, ()>;
+
+    /// Copies messages without writing their bodies again; none if this store cannot do that.
+    ///
+    /// *Promise*: on return each copy is durable, has the bytes of its original, and no imported
+    /// unique ID. Removing either leaves the other. Originals that are not listed are no error. It
+    /// works in a full store. *Retry*: harmless, at once. *Crash*: each copy is listed or not.
+    /// *Errors*: `Missing` when the target does not exist. *Cancel*: as a crash.
+    fn copy_rows(&self, _copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
+        None
+    }
 
     /// Opens a folder for one session, and refreshes it.
     ///
@@ -85,6 +111,28 @@ pub trait MailFolders: UidLists {
     fn take_account_hints(&self) -> Option<Box<dyn AccountHints>> {
         None
     }
+}
+
+/// Messages that are copied from one folder of an account into another, or into the same one.
+#[derive(Debug, Clone)]
+pub struct RowCopies {
+    /// The folder that has the originals.
+    pub source: FolderKey,
+    /// The folder that gets the copies.
+    pub target: FolderKey,
+    /// At most some hundred, since deliveries wait for them.
+    pub messages: Vec<RowCopy>,
+}
+
+/// One of the [`RowCopies`].
+#[derive(Debug, Clone)]
+pub struct RowCopy {
+    /// The ID of the original.
+    pub original: MessageId,
+    /// The ID of the copy, which has to be new.
+    pub id: MessageId,
+    /// The flags, the date and the origin of the copy.
+    pub attributes: Attributes,
 }
 
 /// The result of [`MailFolders::take_account_hints`].

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use cassmail_mail::{Attributes, FolderKey, MessageId, Uid, UidValidity};
 
 use super::UidEpoch;
-use crate::StoreFuture;
+use crate::{ErrorKind, Store, StoreFuture, StoreResult};
 
 /// The verbs with which a mail folder keeps its UIDs when it moves to another store.
 ///
-/// No server may run on a store while it adopts UIDs or gets a UIDVALIDITY.
+/// No server may run on a store while it adopts UIDs.
 pub trait UidLists: Send + Sync {
     /// Whether the store may have an epoch of UIDs, or a message with flags or a date. The restore
     /// of a mailbox stores those without an epoch.
@@ -24,6 +24,11 @@ pub trait UidLists: Send + Sync {
     /// will have, and its UIDNEXT is at least that of each earlier view. *Errors*: `Missing` when
     /// the folder does not exist. *Cancel*: harmless.
     fn uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList>;
+
+    /// Like [`UidLists::uid_list`], but as this data center knows it, so it works in a cut.
+    fn local_uid_list(&self, folder: FolderKey) -> StoreFuture<'_, UidList> {
+        self.uid_list(folder)
+    }
 
     /// Gives messages the UIDs that another store has given them, and raises UIDNEXT. Call
     /// [`begin_uids`](super::MailFolders::begin_uids) first.
@@ -57,6 +62,22 @@ pub struct UidList {
     pub lowest_new_uid: Uid,
     /// All messages of the folder.
     pub messages: BTreeMap<MessageId, UidListEntry>,
+}
+
+/// What IMAP stores of a folder in this data center; none if it stores nothing, or the folder does
+/// not exist.
+pub async fn uid_list_if_any(store: &dyn Store, folder: FolderKey) -> StoreResult<Option<UidList>> {
+    let Some(folders) = store.folders() else {
+        return Ok(None);
+    };
+    if !folders.has_imap_data().await? {
+        return Ok(None);
+    }
+
+    match folders.local_uid_list(folder).await {
+        Err(error) if error.kind() == ErrorKind::Missing => Ok(None),
+        list => list.map(Some),
+    }
 }
 
 /// A message in a [`UidList`].
@@ -99,7 +120,7 @@ impl UidEpoch {
     pub fn validity_of(self, folder: FolderKey, chosen: Option<ChosenValidity>) -> UidValidity {
         match chosen {
             Some(chosen) if chosen.epoch == self => chosen.validity,
-            _ => self.validity_of_inbox(folder.account_of_inbox()),
+            _ => self.default_validity(folder),
         }
     }
 }

@@ -205,11 +205,15 @@ impl StoredData {
         self.accounts.remove(&id);
         self.usage.remove(&id);
 
-        let inbox = id.inbox();
-        self.listed.retain(|(folder, _), _| *folder != inbox);
-        self.trash.retain(|(folder, _), _| *folder != inbox);
+        let folders = self.folders_of(id);
+        self.listed
+            .retain(|(folder, _), _| !folders.contains(folder));
+        self.trash
+            .retain(|(folder, _), _| !folders.contains(folder));
         self.drop_unowned_bodies();
-        self.announce_change(inbox);
+        for folder in folders {
+            self.announce_change(folder);
+        }
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use cassmail_mail::{
-    Attributes, FlagChange, FolderKey, FolderMessage, FolderView, MessageId, UnixTime,
+    AccountId, Attributes, FlagChange, FolderKey, FolderMessage, FolderView, MessageId, UnixTime,
 };
 
 use super::{MemoryStore, StoreHandle, StoredData};
@@ -38,6 +38,16 @@ impl MailFolders for MemoryStore {
     fn has_served_imap(&self) -> StoreFuture<'_, bool> {
         self.verb("read the epoch of UIDs", |data| {
             Ok(data.uid_epoch.is_some())
+        })
+    }
+
+    fn create_folder(&self, account: AccountId, folder: FolderKey) -> StoreFuture<'_, ()> {
+        self.verb("create a folder", move |data| {
+            data.check_folder(account.inbox())?;
+            if !folder.is_inbox() {
+                data.folder_accounts.insert(folder, account);
+            }
+            Ok(())
         })
     }
 
@@ -116,6 +126,25 @@ impl OpenFolder for MemoryFolder {
 }
 
 impl StoredData {
+    /// Fails if the folder does not exist.
+    pub(super) fn check_folder(&self, folder: FolderKey) -> Result<(), ErrorKind> {
+        let created_for = || self.folder_accounts.get(&folder).copied();
+        let account = folder.account_of_inbox().or_else(created_for);
+        let found = account.and_then(|account| self.accounts.get(&account));
+        found.map(drop).ok_or(ErrorKind::Missing)
+    }
+
+    /// The INBOX of an account, and the folders that were created for it.
+    pub(super) fn folders_of(&self, account: AccountId) -> Vec<FolderKey> {
+        let own = self
+            .folder_accounts
+            .iter()
+            .filter(|&(_, &of)| of == account);
+        own.map(|(&folder, _)| folder)
+            .chain([account.inbox()])
+            .collect()
+    }
+
     /// Wakes the sessions that have the folder open.
     pub(super) fn announce_change(&self, folder: FolderKey) {
         if let Some(numbered) = self.folders.get(&folder) {

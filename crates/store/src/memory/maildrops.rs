@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use bytes::{Bytes, BytesMut};
-use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{AccountId, Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 
 use super::{ListedMessage, MemoryStore, StoreHandle, StoredData};
 use crate::encryption::BodyKey;
 use crate::queue::QueueEntry;
 use crate::{
-    BodyReader, DeliveredBody, ErrorKind, Maildrops, MessageWriter, Reason, StoreFuture, Timeout,
-    delivered_size, delivered_surrogate_size,
+    BodyReader, DeliveredBody, ErrorKind, InboxListing, MailboxView, Maildrops, MessageWriter,
+    Reason, StoreFuture, Timeout, delivered_size, delivered_surrogate_size,
 };
 
 /// Bytes in a piece that a reader returns, at most.
@@ -32,6 +32,15 @@ impl Maildrops for MemoryStore {
 
     fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>> {
         self.verb("list the mailbox", move |data| Ok(data.list(folder)))
+    }
+
+    fn list_inbox(&self, account: AccountId, _view: MailboxView) -> StoreFuture<'_, InboxListing> {
+        self.verb("list the mailbox", move |data| {
+            Ok(InboxListing {
+                entries: data.list(account.inbox()),
+                may_have_folders: data.folders_of(account).len() > 1,
+            })
+        })
     }
 
     fn open(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Box<dyn BodyReader>> {
@@ -114,7 +123,7 @@ impl StoredData {
         }
         let entries = QueueEntry::of_message(id, &delivery, size_of_body(body.len()));
         let mut owners = delivery.owners;
-        owners.retain(|owner| self.accounts.contains_key(&owner.folder.account_of_inbox()));
+        owners.retain(|owner| self.check_folder(owner.folder).is_ok());
         if owners.is_empty() && entries.is_empty() {
             return Err(ErrorKind::Missing);
         }

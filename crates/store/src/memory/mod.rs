@@ -86,6 +86,8 @@ struct StoredData {
     uid_epoch: Option<UidEpoch>,
     uid_nexts: BTreeMap<FolderKey, Uid>,
     chosen_validities: BTreeMap<FolderKey, ChosenValidity>,
+    /// The account of each folder that is no INBOX.
+    folder_accounts: BTreeMap<FolderKey, AccountId>,
     /// The folders that were ever opened.
     folders: BTreeMap<FolderKey, folders::NumberedFolder>,
     /// With the recipient of each message.

@@ -11,7 +11,7 @@ impl UidLists for MemoryStore {
         self.verb("look for UIDs and flags", |data| {
             let mut attributes = data.listed.values().map(|listed| &listed.attributes);
             let has_attributes = attributes.any(|own| *own != Attributes::of_new_mail());
-            Ok(has_attributes || data.uid_epoch.is_some())
+            Ok(has_attributes || !data.folder_accounts.is_empty() || data.uid_epoch.is_some())
         })
     }
 
@@ -68,12 +68,6 @@ impl UidLists for MemoryStore {
 }
 
 impl StoredData {
-    /// Fails if the folder does not exist.
-    pub(super) fn check_folder(&self, folder: FolderKey) -> Result<(), ErrorKind> {
-        let account = self.accounts.get(&folder.account_of_inbox());
-        account.map(drop).ok_or(ErrorKind::Missing)
-    }
-
     pub(super) fn uid_next(&self, folder: FolderKey) -> Uid {
         self.uid_nexts.get(&folder).copied().unwrap_or(Uid::FIRST)
     }

@@ -8,7 +8,9 @@ use crate::{MailboxCount, StoreFuture, Usage, Usages};
 impl Usages for MemoryStore {
     fn exact_usage(&self, account: AccountId) -> Option<StoreFuture<'_, Usage>> {
         let usage = self.verb("read the exact quota usage", move |data| {
-            Ok(Usage::of(&data.list(account.inbox())))
+            let folders = data.folders_of(account).into_iter();
+            let usages = folders.map(|folder| Usage::of(&data.list(folder)));
+            Ok(usages.fold(Usage::default(), Usage::plus))
         });
         (!self.is_shared).then_some(usage)
     }

@@ -213,6 +213,12 @@ item_sets! {
     /// An item for each rule of an account about incoming mail.
     AccountRules(id: AccountId) = "account-rules/{id}", "the rules of the account"
         { is_changed_by_users: true }
+    /// An item for each folder of an account besides its INBOX. `copy` has a step of its own.
+    MailFolders(id: AccountId) = "folders/{id}", "the list of folders"
+        { is_copied: false, page_size: LARGE_PAGE_SIZE }
+    /// An item for each name of a folder to which a user has subscribed, or not any more.
+    Subscriptions(id: AccountId) = "subscriptions/{id}", "the subscribed folders"
+        { page_size: LARGE_PAGE_SIZE }
     /// An item for each message that an import has found in a mailbox.
     ImportedMessages(id: AccountId) = "imported/{id}", "the imported messages"
         { page_size: LARGE_PAGE_SIZE, packed: packed_by!(imports) }

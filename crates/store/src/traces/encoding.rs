@@ -35,6 +35,7 @@ const DEFERRED: u8 = 6;
 const FAILED: u8 = 7;
 const NOTIFIED: u8 = 8;
 const IMPORTED: u8 = 9;
+const MOVED: u8 = 10;
 
 /// A page is full at this number of events or bytes, so that reading one is cheap.
 const MAX_EVENTS_PER_PAGE: usize = 64;
@@ -120,6 +121,7 @@ fn encode(event: &TraceEvent) -> Vec<u8> {
         EventKind::Failed(_) => FAILED,
         EventKind::Notified(_) => NOTIFIED,
         EventKind::Imported { .. } => IMPORTED,
+        EventKind::Moved { .. } => MOVED,
     };
     let mut out = Vec::with_capacity(256);
     out.extend([VERSION, kind]);
@@ -166,6 +168,15 @@ fn put_kind(out: &mut Vec<u8>, kind: &EventKind) {
             });
             out.extend(account.to_key());
             put_text(out, &user.to_string());
+            put_list(out, messages, |out, id| out.extend(id.to_key()));
+        }
+        EventKind::Moved {
+            messages,
+            account,
+            user,
+        } => {
+            out.extend(account.to_key());
+            put_address(out, user);
             put_list(out, messages, |out, id| out.extend(id.to_key()));
         }
         EventKind::Imported {
@@ -304,6 +315,11 @@ fn decode(record: &[u8]) -> Option<TraceEvent> {
             octets: decoder.varint()?,
         },
         REMOVED => removal(decoder)?,
+        MOVED => EventKind::Moved {
+            account: take_account(decoder)?,
+            user: take_address(decoder)?,
+            messages: decoder.list(take_id)?,
+        },
         SENT => EventKind::Sent(Box::new(remote_attempt(decoder)?)),
         DEFERRED => EventKind::Deferred(Box::new(remote_attempt(decoder)?)),
         FAILED => EventKind::Failed(Box::new(remote_attempt(decoder)?)),

@@ -76,6 +76,16 @@ pub enum EventKind {
         /// Why they were removed.
         by: RemovedBy,
     },
+    /// Their owner has moved messages to another folder. Its name is not kept: the trace would
+    /// outlive it.
+    Moved {
+        /// The IDs under which the messages first arrived, all of one account.
+        messages: Vec<MessageId>,
+        /// The account.
+        account: AccountId,
+        /// The account's address.
+        user: Address,
+    },
     /// Messages of another server were imported into a mailbox.
     Imported {
         /// Their number.
@@ -169,7 +179,7 @@ pub struct MailboxMessage {
 /// The reason for a removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RemovedBy {
-    /// The owner removed it with QUIT.
+    /// The owner removed it with QUIT or EXPUNGE.
     Owner,
     /// Retention removed it.
     Retention,
@@ -329,6 +339,11 @@ impl TraceEvent {
                 account,
                 user,
                 ..
+            }
+            | EventKind::Moved {
+                messages,
+                account,
+                user,
             } => {
                 keys.extend(messages.iter().copied().map(TraceKey::Message));
                 keys.extend([TraceKey::Account(*account), TraceKey::address(user)]);

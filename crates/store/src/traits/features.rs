@@ -28,8 +28,8 @@ pub enum Feature {
     LargeClusters = 22,
     /// Encrypted mail, which an older node would take for damaged.
     Encryption = 23,
-    /// UIDs and flags, which an older node would neither heal nor stamp.
-    Imap = 24,
+    /// Folders, UIDs and flags, which an older node would neither heal nor stamp.
+    Imap = 25,
 }
 
 impl Feature {

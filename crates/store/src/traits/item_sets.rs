@@ -25,6 +25,8 @@ pub type Items = BTreeMap<String, Vec<u8>>;
 pub enum ReadScope {
     /// The copies in this data center.
     Local,
+    /// Like `Local`, but the read fails while replicas may lack items.
+    Complete,
     /// The copies in all data centers: only these show that an item does not exist.
     Everywhere,
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
+use cassmail_mail::{AccountId, Delivery, FolderKey, MaildropEntry, MessageId, Removed, Stored};
 
 use crate::encryption::BodyKey;
 use crate::{MailboxView, StoreFuture};
@@ -15,7 +15,17 @@ pub struct Timeout(pub Duration);
 /// The guard that [`Maildrops::pin_listing`] returns.
 pub type ListingPin = Box<dyn Send + Sync>;
 
-/// The messages of all mail folders. A folder exists as long as its account does.
+/// The result of [`Maildrops::list_inbox`].
+#[derive(Debug)]
+pub struct InboxListing {
+    /// The messages, in the order of their IDs.
+    pub entries: Vec<MaildropEntry>,
+    /// False only if the account has no other folder, so that the entries are all of its mail.
+    pub may_have_folders: bool,
+}
+
+/// The messages of all mail folders. An INBOX exists as long as its account does, and so does any
+/// other folder once it is [created](crate::folders::MailFolders::create_folder).
 pub trait Maildrops: Send + Sync {
     /// Begins a message and returns its writer.
     ///
@@ -40,17 +50,11 @@ pub trait Maildrops: Send + Sync {
     /// no messages. *Errors*: never a partial list. *Cancel*: harmless.
     fn list(&self, folder: FolderKey) -> StoreFuture<'_, Vec<MaildropEntry>>;
 
-    /// Lists the messages of an INBOX with the view of a look-up of its account.
+    /// Lists the messages of an INBOX, with the view of a look-up of its account if there is one.
     ///
     /// *Promise*: that of [`Maildrops::list`], as if it had been called with the look-up. So a
     /// message that was committed since may be missing.
-    fn list_from(
-        &self,
-        folder: FolderKey,
-        _view: MailboxView,
-    ) -> StoreFuture<'_, Vec<MaildropEntry>> {
-        self.list(folder)
-    }
+    fn list_inbox(&self, account: AccountId, view: MailboxView) -> StoreFuture<'_, InboxListing>;
 
     /// Lets the store remember where the messages of a folder are, from its next listing until
     /// the pin is dropped. That changes only the cost of reading and removing them.

@@ -1,12 +1,13 @@
 //! How full maildrops are. A store that only one process uses knows it exactly. Others keep the
-//! last *count*: the usage that a listing showed.
+//! last *count*: the usage that listings showed. Usage always means all folders of an account.
 //!
 //! The usage serves policy, never safety: what cannot be read, or was lost, is counted again.
 
 use cassmail_mail::{AccountId, MaildropEntry, UnixTime};
 use serde::{Deserialize, Serialize};
 
-use crate::StoreFuture;
+use crate::folders::FolderList;
+use crate::{InboxListing, MailboxView, ReadScope, Store, StoreFuture, StoreResult};
 
 /// A number of messages, and their size as their owner gets them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +49,28 @@ pub trait Usages: Send + Sync {
     /// *Promise*: durable with the answer, if the account exists; of two that are stored at once
     /// one stays, unmixed. *Retry*: harmless. *Cancel*: it may have happened.
     fn put_counted(&self, account: AccountId, counted: MailboxCount) -> StoreFuture<'_, ()>;
+}
+
+/// Lists all folders of an account, and returns the sum. `view` is from a look-up, or the default.
+pub async fn count_usage(
+    store: &dyn Store,
+    account: AccountId,
+    view: MailboxView,
+) -> StoreResult<Usage> {
+    let InboxListing {
+        entries,
+        may_have_folders,
+    } = store.list_inbox(account, view).await?;
+    let mut usage = Usage::of(&entries);
+    drop(entries);
+
+    if may_have_folders {
+        let list = FolderList::read(store, account, ReadScope::Local).await?;
+        for &folder in list.entries().keys() {
+            usage = usage.plus(Usage::of(&store.list(folder).await?));
+        }
+    }
+    Ok(usage)
 }
 
 impl Usage {

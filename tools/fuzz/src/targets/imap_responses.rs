@@ -85,7 +85,13 @@ impl<'a> Response<'a> {
             text.replace("APPENDLIMIT ", "MESSAGES ").into_bytes()
         });
 
-        match ResponseCodec::default().decode(status.as_deref().unwrap_or(self.bytes)) {
+        // It also lacks the extended data of RFC 5258 3.5.
+        let list = self
+            .bytes
+            .strip_suffix(b" (\"CHILDINFO\" (\"SUBSCRIBED\"))\r\n");
+        let known = status.or_else(|| Some([list?, b"\r\n"].concat()));
+
+        match ResponseCodec::default().decode(known.as_deref().unwrap_or(self.bytes)) {
             Ok((rest, _)) => assert!(rest.is_empty(), "two responses: {}", shown(self.bytes)),
             Err(_) if self.depth > MAX_DECODED_DEPTH => {}
             Err(error) => panic!("{error:?}: {}", shown(self.bytes)),

@@ -1,17 +1,18 @@
 //! The environment of an IMAP session: settings, and a handler that answers from a small folder. At
 //! random, the handler refuses, and others change the folder.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_headers::mime::{SearchFindings, SearchTerms, Summary, TextSearch};
 use cassmail_imap::{
-    Answer, Appended, ClearTextLogin, CopiedPortion, LoginRefusal, Options, Question,
+    Answer, Appended, ClearTextLogin, CopiedPortion, FolderChange, LoginRefusal, Options, Question,
     QuotaResource, QuotaState, ReadRefusal, Refusal, Session, TlsOffer, UidPair, Upload,
 };
 use cassmail_mail::{
-    Attributes, FlagChange, Flags, FolderMessage, Random, Removed, Stored, SystemFlag, Uid,
+    Attributes, FlagChange, Flags, FolderMessage, FolderName, Random, Removed, Stored, SystemFlag,
+    Uid,
 };
 use cassmail_transcript::Accounts;
 use cassmail_wire::sasl::{BearerOffer, LoginAttempt, LoginSuccess, Proof};
@@ -39,7 +40,8 @@ const LOGIN_REFUSALS: [LoginRefusal; 3] = [
     LoginRefusal::TooManySessions,
 ];
 
-const REFUSALS: [Refusal; 5] = [
+const REFUSALS: [Refusal; 6] = [
+    Refusal::NoSuchFolder,
     Refusal::TryLater,
     Refusal::Indeterminate,
     Refusal::AccountGone,
@@ -81,6 +83,7 @@ pub(super) fn begun(settings: u8, messages: &[&[u8]]) -> TestSession<ImapWorld> 
         settings,
         random: None,
         stage: Stage::Anonymous,
+        names: [FolderName::inbox()].into(),
         folder: Folder::with(messages),
         summaries: BTreeMap::new(),
         upload: None,
@@ -104,6 +107,8 @@ pub(super) struct ImapWorld {
     settings: u8,
     random: Option<Random>,
     stage: Stage,
+    /// The names that LIST and LSUB show. Each name opens the one folder.
+    names: BTreeSet<FolderName>,
     folder: Folder,
     summaries: BTreeMap<Uid, Bytes>,
     /// The announced message of an APPEND, and what has arrived of it.
@@ -149,10 +154,15 @@ fn stage_for(question: &Question) -> Stage {
     match question {
         Question::StartScram(_) | Question::LogIn(_) => Stage::Anonymous,
         Question::Admit => Stage::Verified,
-        Question::Status
-        | Question::Select
+        Question::Folders
+        | Question::Subscriptions
+        | Question::ChangeFolders(_)
+        | Question::BeginDeletion(_)
+        | Question::DeletePortion
+        | Question::Status(_)
+        | Question::Select(_)
         | Question::Unselect
-        | Question::BeginUpload(_)
+        | Question::BeginUpload(..)
         | Question::CommitUpload
         | Question::CancelUpload
         | Question::Quota => Stage::Admitted,
@@ -207,7 +217,16 @@ impl ImapWorld {
                 Answer::Admitted(admitted)
             }
 
-            Question::Select => {
+            Question::Folders | Question::Subscriptions => {
+                Answer::Names(self.mood(&REFUSALS).map(|()| self.names.clone()))
+            }
+            Question::ChangeFolders(change) => Answer::Outcome(self.change_names(change)),
+            Question::BeginDeletion(_) | Question::OpenTarget(_) => {
+                Answer::Outcome(self.mood(&REFUSALS))
+            }
+            Question::DeletePortion => Answer::Deleted(self.mood(&REFUSALS).map(|()| true)),
+
+            Question::Select(_) => {
                 let selected = self.mood(&REFUSALS);
                 self.stage = selected.map_or(Stage::Admitted, |()| Stage::Selected);
                 Answer::View(selected.map(|()| self.folder.view()))
@@ -216,7 +235,7 @@ impl ImapWorld {
                 self.stage = Stage::Admitted;
                 Answer::Done
             }
-            Question::Status | Question::Refresh => {
+            Question::Status(_) | Question::Refresh => {
                 Answer::View(self.mood(&REFUSALS).map(|()| self.folder.view()))
             }
             Question::LatestView | Question::NextPortion => Answer::View(Ok(self.folder.view())),
@@ -252,7 +271,7 @@ impl ImapWorld {
                 Answer::Done
             }
 
-            Question::BeginUpload(upload) => Answer::UploadBegun(self.begin_upload(upload)),
+            Question::BeginUpload(_, upload) => Answer::UploadBegun(self.begin_upload(upload)),
             Question::CommitUpload => Answer::Appended(self.commit_upload()),
             Question::CancelUpload => {
                 self.upload.take().expect("an upload has begun");
@@ -273,6 +292,17 @@ impl ImapWorld {
         }
         self.stage = Stage::Verified;
         Ok(login_success(attempt))
+    }
+
+    fn change_names(&mut self, change: FolderChange) -> Result<(), Refusal> {
+        self.mood(&REFUSALS)?;
+        match change {
+            FolderChange::Create(name)
+            | FolderChange::Subscribe(name)
+            | FolderChange::Rename { to: name, .. } => self.names.insert(name),
+            FolderChange::Unsubscribe(name) => self.names.remove(&name),
+        };
+        Ok(())
     }
 
     fn text(&mut self, uid: Uid) -> Result<Bytes, ReadRefusal> {

@@ -153,11 +153,7 @@ async fn a_login_reads_the_whole_directory_once_also_through_an_alias() {
         let view = lookup.expect("a look-up").view;
 
         let before = cluster.model.requests(Cql::ListBucket);
-        server
-            .store
-            .list_from(ann.inbox(), view)
-            .await
-            .expect("a listing");
+        server.store.list_inbox(ann, view).await.expect("a listing");
         assert_eq!(cluster.model.requests(Cql::ListBucket) - before, 4);
         assert_eq!(cluster.model.requests(Cql::ReadDirectory), 0);
     }

@@ -85,10 +85,8 @@ async fn a_poll_costs_a_look_up_and_a_bucket() {
         }
         let poll = async {
             let found = server.store.look_up(alice).await.expect("an answer");
-            let listed = server
-                .store
-                .list_from(alice.inbox(), found.expect("alice").view);
-            assert_eq!(listed.await.expect("a listing").len(), count);
+            let listed = server.store.list_inbox(alice, found.expect("alice").view);
+            assert_eq!(listed.await.expect("a listing").entries.len(), count);
         };
         assert_eq!(server.cost(poll).await, 2);
     }

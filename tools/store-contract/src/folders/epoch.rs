@@ -89,7 +89,7 @@ pub async fn a_store_has_served_imap_from_the_first_login_on(mut fixture: Fixtur
     assert!(fixture.has_served_imap().await);
 }
 
-/// UidEpoch::validity_of_inbox.
+/// UidEpoch::default_validity.
 pub async fn a_new_account_at_an_old_address_has_another_validity(fixture: Fixture) {
     let first = fixture.account("alice").await;
     let before = fixture.view(first).await;

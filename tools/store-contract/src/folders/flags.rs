@@ -18,7 +18,7 @@ pub async fn attributes_of_a_commit_are_durable_and_in_the_view(mut fixture: Fix
     let alice = fixture.account("alice").await;
     let only_flags = Attributes {
         flags: flags("\\Draft"),
-        date: None,
+        ..Attributes::of_new_mail()
     };
     let given = [uploaded("\\Seen $Forwarded"), uploaded(""), only_flags];
     for (attributes, size) in given.iter().zip([300_000, 1000, 1000]) {

@@ -1,8 +1,9 @@
-//! Tests of UIDs and flags, for stores that serve IMAP.
+//! Tests of folders, UIDs and flags, for stores that serve IMAP.
 //!
 //! UIDs may begin anywhere and have gaps, so the tests only compare them with each other.
 
 mod epoch;
+mod filing;
 mod flags;
 mod refresh;
 mod sessions;
@@ -19,6 +20,7 @@ use cassmail_store::Store;
 use cassmail_store::folders::{MailFolders, OpenFolder};
 
 pub use self::epoch::*;
+pub use self::filing::*;
 pub use self::flags::*;
 pub use self::refresh::*;
 pub use self::sessions::*;
@@ -110,6 +112,7 @@ fn uploaded(names: &str) -> Attributes {
     Attributes {
         flags: flags(names),
         date: Some(InternalDate { seconds: -86_400 }),
+        origin: None,
     }
 }
 

@@ -191,7 +191,7 @@ pub async fn a_chosen_validity_is_durable_and_concerns_one_folder(mut fixture: F
 
     assert_eq!(fixture.uid_list(alice).await.validity, Some(VALIDITY));
     assert_eq!(fixture.view(alice).await.validity(), VALIDITY);
-    let of_epoch = epoch.validity_of_inbox(bob);
+    let of_epoch = epoch.default_validity(bob.inbox());
     assert_eq!(fixture.view(bob).await.validity(), of_epoch);
 }
 
@@ -204,7 +204,7 @@ pub async fn a_validity_that_was_chosen_in_another_epoch_does_not_hold(fixture: 
     let other = UidEpoch(epoch.0 - 1);
     fixture.set_validity(alice, other).await.unwrap();
 
-    let of_epoch = epoch.validity_of_inbox(alice);
+    let of_epoch = epoch.default_validity(alice.inbox());
     assert_eq!(fixture.uid_list(alice).await.validity, Some(of_epoch));
     assert_eq!(fixture.view(alice).await.validity(), of_epoch);
 }

@@ -191,12 +191,13 @@ impl PageUser {
     }
 
     /// Makes a call of the API that shows something; returns the response with its body unread.
-    pub(in crate::pages) async fn get_raw<At: PathVariables, Out>(
+    pub(in crate::pages) async fn get_raw<At: PathVariables, In: Input, Out>(
         &self,
-        endpoint: &Endpoint<At, (), Out>,
+        endpoint: &Endpoint<At, In, Out>,
         at: At::Texts<'_>,
+        input: &In,
     ) -> Result<Response, Problem> {
-        let request = endpoint.request(at, &());
+        let request = endpoint.request(at, input);
         let api = &self.state.api_client;
         api.send(&self.caller, request, None).await
     }

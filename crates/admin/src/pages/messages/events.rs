@@ -8,7 +8,7 @@ use crate::pages::frame::PageUser;
 use crate::pages::parts::{quiet, readable_name, shortened};
 
 /// The types of events, as the API and as people call them.
-pub(super) const EVENTS: [(&str, &str); 9] = [
+pub(super) const EVENTS: [(&str, &str); 10] = [
     ("accepted", "Received"),
     ("refused", "Rejected"),
     ("retrieved", "Fetched"),
@@ -18,6 +18,7 @@ pub(super) const EVENTS: [(&str, &str); 9] = [
     ("failed", "Failed"),
     ("notified", "Sender notified"),
     ("imported", "Imported"),
+    ("moved", "Moved"),
 ];
 
 pub(super) fn seconds(event: &TraceEventInfo) -> u64 {

@@ -175,7 +175,9 @@ fn places(user: &PageUser, trace: &MessageTrace) -> Markup {
             ]);
             continue;
         };
-        let state = if place.is_there {
+        let state = if place.filed {
+            html! { "stored in a folder" }
+        } else if place.is_there {
             link_if(
                 user.may(&mailboxes::SHOW_HEADER),
                 &path(&["mailboxes", address, &trace.id]),

@@ -57,7 +57,13 @@ fn restore_page(address: &str) -> Page {
 
 pub(super) async fn restore_form(user: PageUser, Path(address): Path<String>) -> Outcome {
     user.needs(&restores::RESTORE)?;
-    let _ = user.get(&mailboxes::SHOW, [&address], &()).await?;
+    let _ = user
+        .get(
+            &mailboxes::SHOW,
+            [&address],
+            &mailboxes::FolderQuery::inbox(),
+        )
+        .await?;
     let form = user
         .own_form()
         .hidden("check", "yes")

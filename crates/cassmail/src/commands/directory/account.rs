@@ -294,8 +294,14 @@ async fn disable_account(client: &Client, address: &str) -> Outcome {
 async fn remove_account(client: &Client, address: &str, is_confirmed: bool) -> Outcome {
     warnings::before_removal(client, &[address.to_owned()]).await;
     if !is_confirmed && can_ask() {
-        let mailbox = call(client, &mailboxes::SHOW, [address], &()).await?;
-        let messages = print::count(mailbox.messages, "message", "messages");
+        let mailbox = call(
+            client,
+            &mailboxes::SHOW,
+            [address],
+            &mailboxes::FolderQuery::inbox(),
+        )
+        .await?;
+        let messages = print::count(mailbox.usage().messages, "message", "messages");
         let trash = trash_clause(client, Some(address)).await;
         confirm_removal(&format!("{address} and {messages}{trash}"))?;
     }

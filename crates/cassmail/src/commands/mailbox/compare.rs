@@ -4,9 +4,10 @@ use std::collections::HashSet;
 use std::convert::Infallible;
 
 use anyhow::anyhow;
+use axum::extract::Query;
 use bytes::Bytes;
 use cassmail_admin::Client;
-use cassmail_admin::api::mailboxes::{MessageInfo, SHOW_RAW};
+use cassmail_admin::api::mailboxes::{FolderQuery, MessageInfo, SHOW_RAW};
 use cassmail_config::Settings;
 use cassmail_formats::Digester;
 use cassmail_mail::{Uidl, UnixTime};
@@ -126,7 +127,8 @@ async fn first_other_message(
         };
         let mut digester = Box::<Digester>::default();
         let feed = |piece: &[u8]| digester.feed(piece);
-        let fetched = client.fetch(&SHOW_RAW, [address, &message.id], &(), feed);
+        let inbox = Query(FolderQuery::default());
+        let fetched = client.fetch(&SHOW_RAW, [address, &message.id], &inbox, feed);
         fetched.await.map_err(refused)?;
         if digester.finish().header() != digest.header() {
             return Ok(Some(unique_id));

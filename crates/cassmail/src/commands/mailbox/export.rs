@@ -9,14 +9,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
 use axum::Json;
-use cassmail_admin::Client;
-use cassmail_admin::api::exports::{EXPORT, ExportEvent, ExportPart, ExportReader, ExportRequest};
+use cassmail_admin::api::exports::{
+    EXPORT, ExportEvent, ExportPart, ExportReader, ExportRequest, ExportedUids,
+};
+use cassmail_admin::{Client, ClientError};
 use cassmail_formats::UidlFormat;
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_server::print::{self, messages};
 
 use super::export_check::ExportCheck;
-use super::export_files::{MailboxWriter, MaildirExport, MboxExport};
+use super::export_files::{MailboxWriter, MboxExport};
+use super::export_maildir::MaildirExport;
+use super::export_progress::RunningExport;
 use super::files::FileMailbox;
 use super::listing;
 use super::maildir::{self, NewFiles};
@@ -40,20 +44,6 @@ struct Export {
     /// ignored.
     current: Option<io::Result<RunningExport>>,
     failures: usize,
-}
-
-/// A mailbox that is being written.
-struct RunningExport {
-    writer: Box<dyn MailboxWriter>,
-    /// Whether an earlier export is only compared.
-    is_check: bool,
-    listed: usize,
-    written: usize,
-    removed: usize,
-    /// The ID of the current message.
-    id: String,
-    /// A line about each message that cannot be read.
-    damaged: Vec<String>,
 }
 
 /// Exports all selected mailboxes. Those that fail are named, all others are exported.
@@ -120,6 +110,28 @@ impl Format {
         Err(refusal(&why))
     }
 
+    /// The writer for a mailbox, and whether it only compares an earlier export.
+    fn writer(
+        self,
+        path: &Path,
+        uids: Option<ExportedUids>,
+        subscriptions: &[String],
+    ) -> io::Result<(Box<dyn MailboxWriter>, bool)> {
+        if let Some(earlier) = self.read(path).transpose().map_err(io::Error::other)? {
+            return Ok((Box::new(ExportCheck::new(path, earlier)), true));
+        }
+
+        let writer: Box<dyn MailboxWriter> = match self {
+            Self::Maildir => {
+                let names = subscriptions.iter().map(|name| name.parse());
+                let names = names.collect::<Result<_, _>>().map_err(io::Error::other)?;
+                Box::new(MaildirExport::create(path, uids, names)?)
+            }
+            Self::Mbox => Box::new(MboxExport::create(path)?),
+        };
+        Ok((writer, false))
+    }
+
     /// Lists what is at a path; none if it is free for an export.
     fn read(self, path: &Path) -> Option<anyhow::Result<FileMailbox>> {
         match self {
@@ -136,17 +148,25 @@ impl Export {
     /// Requests and writes the pending mailboxes.
     async fn receive(&mut self, client: &Client) -> Outcome {
         let addresses = self.pending.iter().map(|(address, _)| address.clone());
-        let request = Json(ExportRequest {
+        let mut request = Json(ExportRequest {
             addresses: addresses.collect(),
+            folders: self.format == Format::Maildir,
         });
         let (mut reader, mut read) = (ExportReader::default(), Ok(()));
-        let feed = |piece: &[u8]| {
+        let mut feed = |piece: &[u8]| {
             if read.is_ok() {
                 read = reader.feed(piece, |part| self.accept(part));
             }
         };
-        let fetched = client.fetch(&EXPORT, [], &request, feed).await;
+
+        // A server of 0.5.0 or earlier has no folders, and refuses that field.
+        let mut fetched = client.fetch(&EXPORT, [], &request, &mut feed).await;
+        if matches!(&fetched, Err(ClientError::Refused(why)) if why.detail.contains("`folders`")) {
+            request.folders = false;
+            fetched = client.fetch(&EXPORT, [], &request, feed).await;
+        }
         fetched.map_err(refused)?;
+
         let text = "unexpected response from the server, which may have another version";
         read.context(text).map_err(Failure::unavailable)?;
         while let Some((address, _)) = self.pending.pop_front() {
@@ -157,9 +177,17 @@ impl Export {
 
     fn accept(&mut self, part: ExportPart<'_>) {
         match part {
-            ExportPart::Event(ExportEvent::Mailbox { messages }) => {
-                let path = self.pending.front().map(|(_, path)| path);
-                self.current = path.map(|path| RunningExport::begin(self.format, path, messages));
+            ExportPart::Event(ExportEvent::Mailbox {
+                messages,
+                uids,
+                subscriptions,
+                left_out,
+            }) => {
+                let begin = |(_, path): &(String, PathBuf)| {
+                    let (writer, is_check) = self.format.writer(path, uids, &subscriptions)?;
+                    Ok(RunningExport::new(writer, is_check, messages, left_out))
+                };
+                self.current = self.pending.front().map(begin);
             }
             ExportPart::Event(ExportEvent::MailboxEnd) => self.end_mailbox(),
             ExportPart::Event(ExportEvent::MailboxFailed { reason }) => {
@@ -196,76 +224,5 @@ impl Export {
     fn fail(&mut self, address: &str, reason: &str) {
         self.failures += 1;
         print::remark(format!("{address}: {reason}"));
-    }
-}
-
-impl RunningExport {
-    fn begin(format: Format, path: &Path, listed: usize) -> io::Result<Self> {
-        let earlier = format.read(path).transpose().map_err(io::Error::other)?;
-        Ok(Self {
-            is_check: earlier.is_some(),
-            writer: match (earlier, format) {
-                (Some(earlier), _) => Box::new(ExportCheck::new(earlier)),
-                (None, Format::Maildir) => Box::new(MaildirExport::create(path)?),
-                (None, Format::Mbox) => Box::new(MboxExport::create(path)?),
-            },
-            listed,
-            written: 0,
-            removed: 0,
-            id: String::new(),
-            damaged: Vec::new(),
-        })
-    }
-
-    fn accept(&mut self, part: ExportPart<'_>) -> io::Result<()> {
-        match part {
-            ExportPart::Data(piece) => self.writer.write(piece),
-            ExportPart::Event(ExportEvent::Message { id, uidl }) => {
-                self.id = id;
-                let id = self.id.parse().map_err(io::Error::other)?;
-                self.writer
-                    .begin(id, uidl.parse().map_err(io::Error::other)?)
-            }
-            ExportPart::Event(ExportEvent::MessageEnd) => {
-                self.written += 1;
-                self.writer.end()
-            }
-            ExportPart::Event(ExportEvent::MessageRemoved) => {
-                self.removed += 1;
-                self.writer.discard()
-            }
-            ExportPart::Event(ExportEvent::MessageDamaged { reason }) => {
-                self.damaged
-                    .push(format!("message {} left out: {reason}", self.id));
-                self.writer.discard()
-            }
-            ExportPart::Event(event) => Err(io::Error::other(format!("unexpected {event:?}"))),
-        }
-    }
-
-    /// Completes the mailbox and prints the result. Returns whether no message was damaged.
-    fn finish(self, address: &str, path: &Path) -> io::Result<bool> {
-        if self.written + self.removed + self.damaged.len() != self.listed {
-            let text = format!("{} of {} received", messages(self.written), self.listed);
-            return Err(io::Error::other(text));
-        }
-        self.writer.finish()?;
-        for line in &self.damaged {
-            print::remark(format!("{address}: {line}"));
-        }
-        if self.removed > 0 {
-            let removed = messages(self.removed);
-            print::remark(format!(
-                "{address}: {removed} left out: removed during the export"
-            ));
-        }
-        let written = messages(self.written);
-        let path = path.display();
-        print::data(if self.is_check {
-            format!("{address}: {written} in {path} already")
-        } else {
-            format!("{address}: {written} written to {path}")
-        });
-        Ok(self.damaged.is_empty())
     }
 }

@@ -1,26 +1,36 @@
-//! Writes the messages of a mailbox as a Maildir or an mbox.
+//! What the writers of exports share, and the one for an mbox.
 //!
 //! An export is written under a name that ends with `.partial`, and is renamed when it is durable.
 //! So an export with its final name is complete, and the next run replaces what an interrupted one
 //! has left. A lock prevents it from replacing what a running export writes.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::Path;
-use std::time::{Duration, SystemTime};
 
+use cassmail_admin::api::exports::ExportedUids;
 use cassmail_formats::mbox::MboxWriter;
-use cassmail_formats::{Lf, UidList};
-use cassmail_mail::{MessageId, Uidl};
+use cassmail_mail::{Attributes, FolderName, MessageId, Uidl};
 use cassmail_store::copy::return_path;
 
 use super::export_folder::ExportFolder;
 
-/// A mailbox that is being written, message by message.
+/// What is known of a message before its text.
+pub(super) struct MessageHead {
+    pub(super) id: MessageId,
+    pub(super) unique_id: Uidl,
+    pub(super) uid: Option<u32>,
+    pub(super) attributes: Attributes,
+}
+
+/// A mailbox that is being written, message by message. It begins with its INBOX.
 pub(super) trait MailboxWriter {
+    /// Completes the last folder, and begins another one.
+    fn begin_folder(&mut self, name: &FolderName, uids: Option<ExportedUids>) -> io::Result<()>;
+
     /// Begins a message.
-    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()>;
+    fn begin(&mut self, head: MessageHead) -> io::Result<()>;
 
     /// Appends a piece to the message.
     fn write(&mut self, piece: &[u8]) -> io::Result<()>;
@@ -31,96 +41,8 @@ pub(super) trait MailboxWriter {
     /// Removes what was written of the message.
     fn discard(&mut self) -> io::Result<()>;
 
-    /// Completes the mailbox.
-    fn finish(self: Box<Self>) -> io::Result<()>;
-}
-
-/// The folder of a Maildir that becomes `cur`.
-const PARTIAL_CUR: &str = "cur.partial";
-
-/// Writes a Maildir, whose list gives each message the unique ID and the position that it has here.
-pub(super) struct MaildirExport {
-    folder: ExportFolder,
-    partial: ExportFolder,
-    messages: Vec<(MessageId, Uidl)>,
-    /// The file of the last message, until that has ended.
-    file: Option<(File, Lf)>,
-    buffer: Vec<u8>,
-}
-
-impl MaildirExport {
-    /// Whether a folder has anything else than an interrupted export.
-    pub(super) fn is_used(folder: &Path) -> bool {
-        let has_entries = fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some());
-        has_entries && (folder.join("cur").exists() || !folder.join(PARTIAL_CUR).exists())
-    }
-
-    pub(super) fn create(path: &Path) -> io::Result<Self> {
-        let folder = ExportFolder::create(path)?;
-        folder.lock()?;
-        if Self::is_used(path) {
-            return Err(io::ErrorKind::DirectoryNotEmpty.into());
-        }
-        let partial = folder.create_folder(PARTIAL_CUR)?;
-        partial.remove_all_files()?;
-        Ok(Self {
-            folder,
-            partial,
-            messages: Vec::new(),
-            file: None,
-            buffer: Vec::new(),
-        })
-    }
-}
-
-impl MailboxWriter for MaildirExport {
-    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()> {
-        self.file = Some((self.partial.create_file(&name_in_cur(id))?, Lf::default()));
-        self.messages.push((id, unique_id));
-        Ok(())
-    }
-
-    fn write(&mut self, piece: &[u8]) -> io::Result<()> {
-        let (file, line_ends) = self.file.as_mut().ok_or_else(no_message)?;
-        line_ends.convert(piece, &mut self.buffer);
-        if self.buffer.len() >= BUFFER_SIZE {
-            flush(&mut self.buffer, file)?;
-        }
-        Ok(())
-    }
-
-    fn end(&mut self) -> io::Result<()> {
-        let current = self.file.take().zip(self.messages.last());
-        let ((mut file, line_ends), (id, _)) = current.ok_or_else(no_message)?;
-        line_ends.finish(&mut self.buffer);
-        flush(&mut self.buffer, &mut file)?;
-        // Dovecot and Courier show the time of modification as the time of receipt.
-        let received_at = Duration::from_micros(id.minted_at().as_micros());
-        file.set_modified(SystemTime::UNIX_EPOCH + received_at)
-    }
-
-    fn discard(&mut self) -> io::Result<()> {
-        let (_, (id, _)) = self
-            .file
-            .take()
-            .zip(self.messages.pop())
-            .ok_or_else(no_message)?;
-        self.buffer.clear();
-        self.partial.remove_file(&name_in_cur(id))
-    }
-
-    fn finish(self: Box<Self>) -> io::Result<()> {
-        let names: Vec<_> = self.messages.iter().map(|(id, _)| file_name(*id)).collect();
-        let list = names.iter().zip(&self.messages);
-        let list = list.map(|(name, (_, unique_id))| (name.as_str(), unique_id));
-        let list = UidList::write(uid_validity(), list);
-        let mut file = self.folder.replace_file("dovecot-uidlist".as_ref())?;
-        file.write_all(list.as_bytes())?;
-        self.folder.create_folder("new")?;
-        self.folder.create_folder("tmp")?;
-        self.folder.sync_file_system()?;
-        self.folder.rename(PARTIAL_CUR.as_ref(), "cur".as_ref())
-    }
+    /// Completes the mailbox. Returns a line for each thing that its files cannot express.
+    fn finish(self: Box<Self>) -> io::Result<Vec<String>>;
 }
 
 /// Writes an mbox.
@@ -167,9 +89,13 @@ impl MboxExport {
 }
 
 impl MailboxWriter for MboxExport {
-    fn begin(&mut self, id: MessageId, unique_id: Uidl) -> io::Result<()> {
+    fn begin_folder(&mut self, _: &FolderName, _: Option<ExportedUids>) -> io::Result<()> {
+        Err(io::Error::other("the server has sent a folder for an mbox"))
+    }
+
+    fn begin(&mut self, head: MessageHead) -> io::Result<()> {
         self.start = self.file.stream_position()?;
-        self.message = Some((id, unique_id));
+        self.message = Some((head.id, head.unique_id));
         Ok(())
     }
 
@@ -206,60 +132,58 @@ impl MailboxWriter for MboxExport {
         self.file.seek(SeekFrom::Start(self.start)).map(drop)
     }
 
-    fn finish(self: Box<Self>) -> io::Result<()> {
+    fn finish(self: Box<Self>) -> io::Result<Vec<String>> {
         self.file.sync_all()?;
-        self.folder.rename(&self.partial_name, &self.name)
+        self.folder.rename(&self.partial_name, &self.name)?;
+        Ok(Vec::new())
     }
 }
 
 /// Number of bytes that are collected for one write.
-const BUFFER_SIZE: usize = 64 * 1024;
+pub(super) const BUFFER_SIZE: usize = 64 * 1024;
 
-fn flush(buffer: &mut Vec<u8>, file: &mut File) -> io::Result<()> {
+pub(super) fn flush(buffer: &mut Vec<u8>, file: &mut File) -> io::Result<()> {
     file.write_all(buffer)?;
     buffer.clear();
     Ok(())
 }
 
-fn no_message() -> io::Error {
+pub(super) fn no_message() -> io::Error {
     io::Error::other("the server has sent a part of a message before its beginning")
-}
-
-fn name_in_cur(id: MessageId) -> OsString {
-    format!("{}:2,", file_name(id)).into()
-}
-
-/// The name of a message's file, which begins with its time, as in every Maildir.
-fn file_name(id: MessageId) -> String {
-    let time = id.minted_at();
-    let micros = time.as_micros() % 1_000_000;
-    format!("{}.M{micros}Q{id}.cassmail", time.as_secs())
-}
-
-/// The UIDVALIDITY of an export. It is the current time, since it has to differ if the mailbox is
-/// exported to the same place again.
-fn uid_validity() -> u32 {
-    let now = jiff::Timestamp::now().as_second();
-    u32::try_from(now).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::{lchown, symlink};
+    use std::time::SystemTime;
 
     use cassmail_mail::UnixTime;
 
+    use super::super::export_maildir::{MaildirExport, PARTIAL_CUR};
     use super::*;
 
     const MICROS: u64 = 1_275_660_208_000_007;
 
+    fn head(micros: u64, unique_id: &str) -> MessageHead {
+        MessageHead {
+            id: MessageId::bound_at(UnixTime::from_micros(micros)),
+            unique_id: unique_id.parse().unwrap(),
+            uid: None,
+            attributes: Attributes::of_new_mail(),
+        }
+    }
+
+    fn create_maildir(path: &Path) -> io::Result<MaildirExport> {
+        MaildirExport::create(path, None, Vec::new())
+    }
+
     /// Writes a message that is discarded after much of it, and one that is kept.
     fn fill(mut writer: Box<dyn MailboxWriter>) {
-        let id = |micros| MessageId::bound_at(UnixTime::from_micros(micros));
-        writer.begin(id(1), "gone".parse().unwrap()).unwrap();
+        writer.begin(head(1, "gone")).unwrap();
         writer.write(&vec![b'x'; 2 * BUFFER_SIZE]).unwrap();
         writer.discard().unwrap();
-        writer.begin(id(MICROS), "kept".parse().unwrap()).unwrap();
+        writer.begin(head(MICROS, "kept")).unwrap();
         writer.write(b"A: 1\r\n").unwrap();
         writer.end().unwrap();
         writer.finish().unwrap();
@@ -268,11 +192,16 @@ mod tests {
     #[test]
     fn a_maildir_has_only_whole_messages_with_their_times_and_is_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
-        let mut interrupted = MaildirExport::create(folder.path()).unwrap();
-        let id = MessageId::bound_at(UnixTime::default());
-        interrupted.begin(id, "old".parse().unwrap()).unwrap();
+        let mut interrupted = create_maildir(folder.path()).unwrap();
+        interrupted.begin(head(0, "old")).unwrap();
+        interrupted
+            .begin_folder(&"Renamed since".parse().unwrap(), None)
+            .unwrap();
+        interrupted.begin(head(0, "filed")).unwrap();
         drop(interrupted);
-        fill(Box::new(MaildirExport::create(folder.path()).unwrap()));
+
+        fill(Box::new(create_maildir(folder.path()).unwrap()));
+        assert!(!folder.path().join(".Renamed since").exists());
         let files: Vec<_> = fs::read_dir(folder.path().join("cur")).unwrap().collect();
         let [Ok(file)] = &files[..] else {
             panic!("{files:?}");
@@ -285,16 +214,16 @@ mod tests {
         let modified = file.metadata().unwrap().modified().unwrap();
         let modified = modified.duration_since(SystemTime::UNIX_EPOCH).unwrap();
         assert_eq!(modified.as_secs(), MICROS / 1_000_000);
-        assert!(MaildirExport::create(folder.path()).is_err());
+        assert!(create_maildir(folder.path()).is_err());
     }
 
     #[test]
     fn a_running_export_is_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let [maildir, mbox] = ["maildir", "mbox"].map(|name| folder.path().join(name));
-        let first = (MaildirExport::create(&maildir), MboxExport::create(&mbox));
+        let first = (create_maildir(&maildir), MboxExport::create(&mbox));
         let second = [
-            MaildirExport::create(&maildir).err(),
+            create_maildir(&maildir).err(),
             MboxExport::create(&mbox).err(),
         ];
         for error in second {
@@ -314,17 +243,17 @@ mod tests {
         fs::create_dir(path("other")).unwrap();
         fs::write(path("other/file"), "x").unwrap();
         symlink("other", path(PARTIAL_CUR)).unwrap();
-        assert!(MaildirExport::create(folder.path()).is_err());
+        assert!(create_maildir(folder.path()).is_err());
         symlink("other/file", path("mbox.partial")).unwrap();
         assert!(MboxExport::create(&path("mbox")).is_err());
         assert_eq!(fs::read(path("other/file")).unwrap(), b"x");
 
         symlink("other", path("link")).unwrap();
-        fill(Box::new(MaildirExport::create(&path("link/new")).unwrap()));
+        fill(Box::new(create_maildir(&path("link/new")).unwrap()));
         assert!(path("other/new/cur").is_dir());
         // Only root can give a link away.
         if rustix::process::geteuid().is_root() && lchown(path("link"), Some(1), None).is_ok() {
-            assert!(MaildirExport::create(&path("link/second")).is_err());
+            assert!(create_maildir(&path("link/second")).is_err());
             assert!(MboxExport::create(&path("link/second")).is_err());
         }
     }

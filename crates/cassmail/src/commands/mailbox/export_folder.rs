@@ -3,7 +3,7 @@
 //! Root may export into folders of users, who can put links there at any time. So all names are
 //! relative to an open folder, and no link of another user is followed.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::{File, TryLockError};
 use std::io;
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
@@ -28,6 +28,11 @@ impl ExportFolder {
     /// Opens a folder in this one, and creates it if it is missing.
     pub(super) fn create_folder(&self, name: &str) -> io::Result<Self> {
         make_folder(self.0.as_fd(), name.as_ref())?;
+        self.open_folder(name)
+    }
+
+    /// Opens a folder in this one.
+    pub(super) fn open_folder(&self, name: &str) -> io::Result<Self> {
         Self::open(self.0.as_fd(), name)
             .map_err(|error| io::Error::new(error.kind(), format!("{name}: {error}")))
     }
@@ -80,15 +85,28 @@ impl ExportFolder {
         Ok(fs::unlinkat(&self.0, name, AtFlags::empty())?)
     }
 
+    /// Removes an empty folder.
+    pub(super) fn remove_folder(&self, name: &str) -> io::Result<()> {
+        Ok(fs::unlinkat(&self.0, name, AtFlags::REMOVEDIR)?)
+    }
+
     pub(super) fn remove_all_files(&self) -> io::Result<()> {
+        self.names()?
+            .iter()
+            .try_for_each(|name| self.remove_file(name))
+    }
+
+    /// The names of all entries.
+    pub(super) fn names(&self) -> io::Result<Vec<OsString>> {
+        let mut names = Vec::new();
         for entry in Dir::read_from(&self.0)? {
             let entry = entry?;
             let name = OsStr::from_bytes(entry.file_name().to_bytes());
             if name != "." && name != ".." {
-                self.remove_file(name)?;
+                names.push(name.to_owned());
             }
         }
-        Ok(())
+        Ok(names)
     }
 
     /// Makes all files durable at once: a sync for each would take far longer.

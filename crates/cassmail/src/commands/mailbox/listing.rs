@@ -31,5 +31,8 @@ pub(super) fn show_as_line(message: &MessageInfo, names: &[&str]) {
     let imported = prefixed("\t", Some(&message.uidl).filter(|uidl| *uidl != id));
     let field = |name: &str| message.headers.get(name).map_or("", String::as_str);
     let fields: String = names.iter().flat_map(|name| ["\t", field(name)]).collect();
-    print::data(format!("{id}\t{size}\t{came_at} UTC{fields}{imported}"));
+    let origin = prefixed("\tarrived as ", message.origin.as_ref());
+    print::data(format!(
+        "{id}\t{size}\t{came_at} UTC{fields}{imported}{origin}"
+    ));
 }

@@ -1,5 +1,7 @@
 //! `mailbox restore`: restores removed messages from a backup.
 
+use std::collections::BTreeMap;
+
 use anyhow::anyhow;
 use axum::Json;
 use cassmail_admin::Client;
@@ -46,6 +48,13 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
             "{address}: {restored} restored, {present} here already"
         ));
     }
+
+    let mut folders = BTreeMap::new();
+    for name in with(RestoreOutcomeInfo::Restored).filter_map(|one| one.folder.clone()) {
+        *folders.entry(name).or_default() += 1;
+    }
+    name_folders(&folders);
+
     if let number @ 1.. = with(RestoreOutcomeInfo::RemovedAgain).count() {
         print::remark(format!(
             "{} left out: restored before, and removed since then; to restore once more: --again",
@@ -69,5 +78,12 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
             "{} not restored; {advice}",
             messages(number)
         ))),
+    }
+}
+
+/// Says how many of the restored messages each folder besides the INBOX gets.
+pub(crate) fn name_folders(folders: &BTreeMap<String, u64>) {
+    for (name, count) in folders {
+        print::remark(format!("{count} of them in the folder {name:?}"));
     }
 }

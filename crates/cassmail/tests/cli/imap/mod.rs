@@ -1,5 +1,6 @@
 //! IMAP from the outside: its settings, its limits, and the commands around it.
 
+mod folders;
 mod limits;
 mod logins;
 mod settings;

@@ -5,7 +5,7 @@ use cassmail_directory::{Receiver, is_local_user};
 use cassmail_mail::{AccountId, Address};
 use cassmail_store::directory::Quota;
 use cassmail_store::sets::{HeldSender, LoginDay, sending_stops};
-use cassmail_store::{AccountLookup, MailboxView, Usage};
+use cassmail_store::{AccountLookup, MailboxView, Usage, count_usage};
 use futures_util::future::try_join_all;
 
 use super::AccountSummary;
@@ -167,12 +167,9 @@ impl Administration {
         let receiver = Receiver::new(status.id, status.quota);
         match self.quotas.quota_usage(receiver).await? {
             unlimited if unlimited.limits.are_none() && self.store.address_ttl().is_some() => {
-                let entries = self
-                    .store
-                    .list_from(status.id.inbox(), status.view.clone())
-                    .await?;
+                let used = count_usage(&*self.store, status.id, status.view.clone()).await?;
                 Ok(QuotaUsage {
-                    used: Some(Usage::of(&entries)),
+                    used: Some(used),
                     ..unlimited
                 })
             }

@@ -46,6 +46,7 @@ use super::older_nodes::NewerSetting;
 use super::{AdminResult, Administration, AdministrationError, MAX_CONCURRENT_READS};
 use crate::login::app_password;
 use crate::login::password::{marked_password, old_scheme};
+use crate::mailbox::{FiledMessage, list_all_mail};
 use crate::policy::quota::QuotaUsage;
 
 /// The new password of an account.
@@ -359,8 +360,9 @@ impl Administration {
             return None;
         };
         self.recorder.as_ref()?;
-        let entries = self.store.list(id.inbox()).await.ok()?;
-        Some((*id, entries.iter().map(|entry| entry.id).collect()))
+
+        let mail = list_all_mail(&*self.store, *id).await.ok()?;
+        Some((*id, mail.iter().map(FiledMessage::origin).collect()))
     }
 
     /// Changes an account's local password, and ends its sessions.

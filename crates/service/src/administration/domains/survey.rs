@@ -80,14 +80,28 @@ impl Administration {
         inbound.map_or_default(|on| on.alerts.texts())
     }
 
-    async fn count_trash(&self, id: AccountId, limit: Option<usize>) -> StoreResult<Usage> {
-        let inbox = id.inbox();
-        let Some(limit) = limit else {
-            return trash_usage(&*self.store, inbox, Purge::All).await;
-        };
-        let entries = self.store.list_trash(inbox, None, limit).await?;
-        let sizes = entries.iter().map(|one| Usage::of_one(one.message.size));
-        Ok(sizes.fold(Usage::default(), Usage::plus))
+    /// The trash of all folders of an account, up to `limit` entries.
+    pub(crate) async fn count_trash(
+        &self,
+        id: AccountId,
+        limit: Option<usize>,
+    ) -> StoreResult<Usage> {
+        let mut sum = Usage::default();
+        for folder in self.folder_list(id).await?.keys() {
+            let Some(limit) = limit else {
+                sum = sum.plus(trash_usage(&*self.store, folder, Purge::All).await?);
+                continue;
+            };
+
+            let rest = limit.saturating_sub(usize::try_from(sum.messages).unwrap_or(limit));
+            if rest == 0 {
+                break;
+            }
+            let entries = self.store.list_trash(folder, None, rest).await?;
+            let sizes = entries.iter().map(|one| Usage::of_one(one.message.size));
+            sum = sizes.fold(sum, Usage::plus);
+        }
+        Ok(sum)
     }
 
     async fn survey(&self, id: AccountId, domain: &DomainEntry) -> AdminResult<AccountSurvey> {

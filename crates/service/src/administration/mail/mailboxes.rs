@@ -4,7 +4,6 @@
 //! its owner. Reading the messages of an account leaves a line in the log.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Receiver;
@@ -13,12 +12,13 @@ use cassmail_mail::{AccountId, Address, FolderKey, MaildropEntry, MessageId, Uid
 use cassmail_store::directory::DomainEntry;
 use cassmail_store::traces::RemovedBy;
 use cassmail_store::{
-    BodyReader, ErrorKind, Records as _, Store, StoreError, StoreFuture, Timeout, Usage,
+    BodyReader, ErrorKind, Records as _, StoreError, StoreFuture, Timeout, Usage,
 };
 use cassmail_telemetry::event;
 
+use super::FolderPath;
 use crate::administration::{AdminResult, Administration, AdministrationError};
-use crate::mailbox::{LoginReads, Mailboxes, Removal};
+use crate::mailbox::{FiledMessage, Listing, LoginReads, Mailboxes, Removal, with_attributes};
 use crate::policy::quota::QuotaUsage;
 
 /// How long a removal may take.
@@ -30,7 +30,7 @@ const MAX_HEADER_SIZE: usize = 256 * 1024;
 /// A longer header field in a list is cut to this many characters.
 const MAX_FIELD_CHARS: usize = 500;
 
-/// A mailbox as a whole.
+/// A folder as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailboxReport {
     /// The address of the account, in the directory's form.
@@ -41,7 +41,7 @@ pub struct MailboxReport {
     pub oldest: Option<UnixTime>,
     /// When the newest one came.
     pub newest: Option<UnixTime>,
-    /// Its limits and usage.
+    /// The limits of its account, and the usage of all folders.
     pub quota_usage: QuotaUsage,
 }
 
@@ -56,33 +56,30 @@ pub struct MessageSummary {
     pub size: u64,
     /// When it came.
     pub came_at: UnixTime,
+    /// The ID under which it first arrived, which the trace has; none unless it is a copy.
+    pub origin: Option<MessageId>,
 }
 
 impl MessageSummary {
-    pub(crate) fn of(entry: &MaildropEntry) -> Self {
+    pub(crate) fn of(message: &FiledMessage) -> Self {
+        let entry = &message.entry;
         Self {
             id: entry.id,
             uidl: entry.uidl(),
             size: entry.size,
             came_at: entry.id.minted_at(),
+            origin: message.attributes.origin,
         }
     }
 }
 
-/// A mailbox that is being exported.
-pub struct MailboxExport {
-    /// Its messages at the beginning.
-    pub entries: Vec<MaildropEntry>,
-    store: Arc<dyn Store>,
-    folder: FolderKey,
-}
-
-impl MailboxExport {
-    /// Opens a message; `Missing` if it was removed meanwhile. The future can be a task of its own.
-    pub fn open(&self, id: MessageId) -> StoreFuture<'static, Box<dyn BodyReader>> {
-        let (store, folder) = (Arc::clone(&self.store), self.folder);
-        Box::pin(async move { store.open(folder, id).await })
-    }
+/// A folder with its account.
+#[derive(Clone)]
+pub(crate) struct FoundFolder {
+    /// In the directory's form.
+    pub(crate) address: Address,
+    pub(crate) receiver: Receiver,
+    pub(crate) key: FolderKey,
 }
 
 /// A header, as it is kept.
@@ -95,97 +92,85 @@ pub struct MessageHeader {
 }
 
 impl Administration {
-    /// Number, size and age of the messages in a mailbox. Its stored usage is corrected.
-    pub async fn mailbox(&self, address: &Address) -> AdminResult<MailboxReport> {
-        let (address, receiver) = self.receiver(address).await?;
-        let entries = self.visible_entries(receiver).await?;
-        let usage = Usage::of(&entries);
+    /// Number, size and age of the messages in a folder. The stored usage is corrected.
+    pub async fn mailbox(&self, path: impl Into<FolderPath<'_>>) -> AdminResult<MailboxReport> {
+        let folder = self.open_path(path.into()).await?;
+        let mut listing = self.visible_listing(&folder).await?;
+        let quota_usage = self.usage_after(folder.receiver, &listing).await?;
+
+        let entries = listing.take_entries();
         let came_at = entries.iter().map(|entry| entry.id.minted_at());
         Ok(MailboxReport {
-            address,
-            usage,
+            address: folder.address,
+            usage: Usage::of(&entries),
             oldest: came_at.clone().min(),
             newest: came_at.max(),
-            quota_usage: self.listed_usage(receiver, usage).await?,
+            quota_usage,
         })
     }
 
     /// A page of a mailbox, in the order of its listing, beginning after `after`.
     pub async fn messages(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         after: Option<MessageId>,
         limit: usize,
     ) -> AdminResult<Vec<MessageSummary>> {
-        let (_, receiver) = self.receiver(address).await?;
-        let entries = self.visible_entries(receiver).await?;
+        let folder = self.open_path(path.into()).await?;
+        let entries = self.visible_listing(&folder).await?.take_entries();
         let is_behind = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id > after);
         let page = entries.iter().filter(is_behind).take(limit);
-        Ok(page.map(MessageSummary::of).collect())
+        self.summaries(folder.key, page.cloned().collect()).await
     }
 
     /// A page of a mailbox in the reverse order of its listing, beginning after `after`.
     pub async fn newest_messages(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         after: Option<MessageId>,
         limit: usize,
     ) -> AdminResult<Vec<MessageSummary>> {
-        let (_, receiver) = self.receiver(address).await?;
-        let entries = self.visible_entries(receiver).await?;
+        let folder = self.open_path(path.into()).await?;
+        let entries = self.visible_listing(&folder).await?.take_entries();
         let is_older = |entry: &&MaildropEntry| after.is_none_or(|after| entry.id < after);
         let page = entries.iter().rev().filter(is_older).take(limit);
-        Ok(page.map(MessageSummary::of).collect())
+        self.summaries(folder.key, page.cloned().collect()).await
     }
 
     /// For each message, the decoded values of the first header fields with these names. A message
     /// that was removed meanwhile has none. That leaves one line in the log for all messages.
     pub async fn header_fields(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         ids: &[MessageId],
         names: &[String],
     ) -> AdminResult<Vec<BTreeMap<String, String>>> {
-        let (address, Receiver { account, .. }) = self.receiver(address).await?;
+        let FoundFolder { address, key, .. } = self.open_path(path.into()).await?;
         tracing::info!(event = event::MAILBOX_READ, user = %address, messages = ids.len());
-        let inbox = account.inbox();
         let mut found = Vec::new();
         for &id in ids {
-            found.push(read_fields(self.store.open(inbox, id), names).await?);
+            found.push(read_fields(self.store.open(key, id), names).await?);
         }
         Ok(found)
-    }
-
-    /// Lists a mailbox for an export. That leaves one line in the log, instead of one for each
-    /// message.
-    pub async fn export_mailbox(&self, address: &Address) -> AdminResult<MailboxExport> {
-        let (address, receiver) = self.receiver(address).await?;
-        let entries = self.visible_entries(receiver).await?;
-        tracing::info!(event = event::MAILBOX_READ, user = %address, messages = entries.len());
-        Ok(MailboxExport {
-            entries,
-            store: Arc::clone(&self.store),
-            folder: receiver.account.inbox(),
-        })
     }
 
     /// A message's header, as its owner retrieves it.
     pub async fn message_header(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         id: MessageId,
     ) -> AdminResult<MessageHeader> {
-        Ok(read_header(self.message(address, id).await?).await?)
+        Ok(read_header(self.message(path, id).await?).await?)
     }
 
     /// Opens a message, as its owner retrieves it.
     pub async fn message(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         id: MessageId,
     ) -> AdminResult<Box<dyn BodyReader>> {
-        let (address, receiver) = self.receiver(address).await?;
-        match self.store.open(receiver.account.inbox(), id).await {
+        let FoundFolder { address, key, .. } = self.open_path(path.into()).await?;
+        match self.store.open(key, id).await {
             Ok(body) => {
                 tracing::info!(event = event::MAILBOX_READ, user = %address, message.id = %id);
                 Ok(body)
@@ -197,37 +182,58 @@ impl Administration {
     /// Removes messages permanently; if one of them does not exist, removes none.
     pub async fn remove_messages(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         ids: Vec<MessageId>,
     ) -> AdminResult<usize> {
-        self.remove_listed(address, ids, Removal::Permanent).await
+        let folder = self.open_path(path.into()).await?;
+        self.remove_found(folder, ids, Removal::Permanent).await
     }
 
-    /// Removes messages; if one of them does not exist, removes none.
+    /// Removes messages of an INBOX; if one of them does not exist, removes none.
     pub(crate) async fn remove_listed(
         &self,
         address: &Address,
+        ids: Vec<MessageId>,
+        removal: Removal<'_>,
+    ) -> AdminResult<usize> {
+        let inbox = self.open_path(address.into()).await?;
+        self.remove_found(inbox, ids, removal).await
+    }
+
+    /// Removes messages; if one of them does not exist, removes none.
+    pub(crate) async fn remove_found(
+        &self,
+        folder: FoundFolder,
         mut ids: Vec<MessageId>,
         removal: Removal<'_>,
     ) -> AdminResult<usize> {
         ids.sort_unstable();
         ids.dedup();
 
-        let (address, receiver) = self.receiver(address).await?;
+        let FoundFolder {
+            address,
+            receiver,
+            key,
+        } = folder;
         let account = receiver.account;
         let limits = self.quotas.limits(receiver.quota);
-        let mut listing = self.mailboxes().list_stored(account, limits).await?;
+        let mut listing = self.mailboxes().list_folder(account, key, limits).await?;
 
         let listed: HashSet<_> = listing.entries().iter().map(|entry| entry.id).collect();
         if let Some(missing) = ids.iter().find(|id| !listed.contains(id)) {
             return Err(AdministrationError::NoSuchMessage(address, *missing));
         }
 
+        let is_named = |entry: &&MaildropEntry| ids.binary_search(&entry.id).is_ok();
+        let named = listing.entries().iter().filter(is_named).cloned().collect();
+        let named = with_attributes(&*self.store, key, named).await?;
+        let origins: Vec<_> = named.iter().map(FiledMessage::origin).collect();
+
         let count = listing
             .remove(&ids, removal, REMOVAL_TIMEOUT)
             .await?
             .count();
-        self.record_removed(&ids, account, &address);
+        self.record_removed(&origins, account, &address);
         tracing::info!(event = event::MAILBOX_REMOVED, user = %address, messages = count);
         Ok(count)
     }
@@ -239,29 +245,60 @@ impl Administration {
         }
     }
 
-    /// The messages of a mailbox, with its limits and usage. Its stored usage is corrected.
+    /// The messages of an INBOX, with the limits and the usage of its account. The stored usage is
+    /// corrected.
     pub(crate) async fn contents(
         &self,
         address: &Address,
     ) -> AdminResult<(QuotaUsage, Vec<MaildropEntry>)> {
-        let (_, receiver) = self.receiver(address).await?;
-        let entries = self.visible_entries(receiver).await?;
-        let quota_usage = self.listed_usage(receiver, Usage::of(&entries)).await?;
-        Ok((quota_usage, entries))
+        let inbox = self.open_path(address.into()).await?;
+        let mut listing = self.visible_listing(&inbox).await?;
+        let quota_usage = self.usage_after(inbox.receiver, &listing).await?;
+        Ok((quota_usage, listing.take_entries()))
     }
 
-    async fn listed_usage(&self, receiver: Receiver, used: Usage) -> AdminResult<QuotaUsage> {
-        let (account, limits) = (receiver.account, self.quotas.limits(receiver.quota));
-        Ok(self.quotas.usage_under(account, limits, Some(used)).await?)
+    async fn summaries(
+        &self,
+        folder: FolderKey,
+        entries: Vec<MaildropEntry>,
+    ) -> AdminResult<Vec<MessageSummary>> {
+        let messages = with_attributes(&*self.store, folder, entries).await?;
+        Ok(messages.iter().map(MessageSummary::of).collect())
     }
 
-    async fn visible_entries(&self, receiver: Receiver) -> AdminResult<Vec<MaildropEntry>> {
+    /// The usage of an account, which a listing of one folder may show already.
+    async fn usage_after(&self, receiver: Receiver, listing: &Listing) -> AdminResult<QuotaUsage> {
+        if !listing.has_all_mail() {
+            return Ok(self.quotas.counted(receiver).await?);
+        }
         let limits = self.quotas.limits(receiver.quota);
-        let mut listing = self
-            .mailboxes()
-            .list_visible(receiver.account, limits, &self.trash, LoginReads::default())
-            .await?;
-        Ok(listing.take_entries())
+        let used = Some(Usage::of(listing.entries()));
+        Ok(self
+            .quotas
+            .usage_under(receiver.account, limits, used)
+            .await?)
+    }
+
+    pub(super) async fn visible_listing(&self, folder: &FoundFolder) -> AdminResult<Listing> {
+        let mailboxes = self.mailboxes();
+        let account = folder.receiver.account;
+        let limits = self.quotas.limits(folder.receiver.quota);
+        if !folder.key.is_inbox() {
+            return Ok(mailboxes.list_folder(account, folder.key, limits).await?);
+        }
+
+        let listing = mailboxes.list_visible(account, limits, &self.trash, LoginReads::default());
+        Ok(listing.await?)
+    }
+
+    /// Finds the account and the folder of a path.
+    pub(crate) async fn open_path(&self, path: FolderPath<'_>) -> AdminResult<FoundFolder> {
+        let (address, receiver) = self.receiver(path.address).await?;
+        Ok(FoundFolder {
+            key: self.folder_keys(receiver.account, path).await?[0],
+            address,
+            receiver,
+        })
     }
 
     pub(crate) fn mailboxes(&self) -> Mailboxes {

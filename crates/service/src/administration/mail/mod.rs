@@ -1,5 +1,7 @@
 //! Mail as administrators see and change it: mailboxes, the queue, sessions, incoming mail.
 
+mod export;
+mod folders;
 mod inbound;
 mod live_status;
 mod local_blocks;
@@ -8,11 +10,14 @@ mod queue;
 mod stuck_mail;
 mod trash;
 
+pub use export::{ExportedFolder, ExportedMessage, MailboxExport};
+pub use folders::{FolderPath, FolderReport};
 pub use inbound::{
     InboundEntry, InboundStatus, MarkSetting, Marked, RuleAuthor, RulesScope, VacationPeriod,
 };
 pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
-pub use mailboxes::{MailboxExport, MailboxReport, MessageHeader, MessageSummary};
+pub(crate) use mailboxes::FoundFolder;
+pub use mailboxes::{MailboxReport, MessageHeader, MessageSummary};
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,
     QueuePage, QueueRange,

@@ -1,5 +1,6 @@
 //! Turns the trash on and off, lists it, and empties it. `import/from_trash.rs` restores mail.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use cassmail_mail::{AccountId, Address, Domain, FolderKey};
@@ -10,6 +11,7 @@ use cassmail_store::trash::{
 use cassmail_store::{ErrorKind, StoreFuture, Usage};
 use cassmail_telemetry::event;
 
+use super::FolderPath;
 use super::mailboxes::read_fields;
 use crate::administration::domains::AccountWalk;
 use crate::administration::older_nodes::NewerSetting;
@@ -72,35 +74,42 @@ impl Administration {
         if self.trash.days().await?.is_none() {
             return Ok(None);
         }
-        match trash_usage(&*self.store, account.inbox(), Purge::All).await {
+        match self.count_trash(account, None).await {
             Err(error) if error.kind() == ErrorKind::Corrupt => Ok(None),
             usage => Ok(Some(usage?)),
         }
     }
 
-    /// A page of an account's trash, the newest first, each entry with these header fields.
+    /// A page of a folder's trash, the newest first, each entry with these header fields.
     pub async fn trashed_messages(
         &self,
-        address: &Address,
+        path: impl Into<FolderPath<'_>>,
         before: Option<TrashKey>,
         limit: usize,
         field_names: &[String],
     ) -> AdminResult<Vec<(TrashEntry, BTreeMap<String, String>)>> {
-        let (account, profile, _) = self.account(address).await?;
-        let inbox = account.inbox();
-        let entries = self.store.list_trash(inbox, before, limit).await?;
-        let mut page: Vec<_> = entries
-            .into_iter()
-            .map(|entry| (entry, BTreeMap::new()))
-            .collect();
+        let path = path.into();
+        let (account, profile, _) = self.account(path.address).await?;
+        let mut entries = Vec::new();
+        for folder in self.folder_keys(account, path).await? {
+            let trashed = self.store.list_trash(folder, before, limit).await?;
+            entries.extend(trashed.into_iter().map(|entry| (folder, entry)));
+        }
+        entries.sort_by_key(|(_, entry)| Reverse(entry.key));
+        entries.truncate(limit);
 
-        if !field_names.is_empty() && !page.is_empty() {
+        if !field_names.is_empty() {
             let user = profile.address;
-            tracing::info!(event = event::MAILBOX_READ, %user, messages = page.len());
-            for (entry, fields) in &mut page {
-                *fields =
-                    read_fields(self.store.open_trashed(inbox, entry.key), field_names).await?;
+            tracing::info!(event = event::MAILBOX_READ, %user, messages = entries.len());
+        }
+        let mut page = Vec::new();
+        for (folder, entry) in entries {
+            let mut fields = BTreeMap::new();
+            if !field_names.is_empty() {
+                let body = self.store.open_trashed(folder, entry.key);
+                fields = read_fields(body, field_names).await?;
             }
+            page.push((entry, fields));
         }
         Ok(page)
     }
@@ -119,16 +128,24 @@ impl Administration {
             .await
     }
 
-    /// Sums `usage_of` over the INBOXes of the accounts of an owner.
+    /// Sums `usage_of` over all folders of the accounts of an owner.
     async fn sum_over<'a>(
         &self,
         owner: TrashOwner,
         usage_of: &(dyn Fn(FolderKey) -> StoreFuture<'a, Usage> + Sync),
     ) -> AdminResult<Usage> {
+        let of_account = |account| async move {
+            let mut sum = Usage::default();
+            for folder in self.folder_list(account).await?.keys() {
+                sum = sum.plus(usage_of(folder).await?);
+            }
+            Ok(sum)
+        };
+
         let domains = match owner {
             TrashOwner::Account(address) => {
                 let (account, ..) = self.account(&address).await?;
-                return Ok(usage_of(account.inbox()).await?);
+                return of_account(account).await;
             }
             TrashOwner::Domain(name) => vec![self.hosted(&name).await?],
             TrashOwner::All => self.domains().await?,
@@ -136,7 +153,7 @@ impl Administration {
 
         let mut sum = Usage::default();
         for domain in domains {
-            let read = |(_, id): (_, AccountId)| async move { Ok(usage_of(id.inbox()).await?) };
+            let read = |(_, id): (_, AccountId)| of_account(id);
             let walk = AccountWalk::new(&domain.name);
             let (_, usages) = walk.finish(&*self.store, read).await?;
             sum = usages.into_iter().fold(sum, Usage::plus);

@@ -12,16 +12,19 @@ use cassmail_dns::is_within;
 use cassmail_mail::{
     AccountId, Address, Clock, Domain, MessageId, Network, RejectReason, UnixTime,
 };
+use cassmail_store::ReadScope;
 use cassmail_store::directory::{AddressEntry, DomainEntry, domain_handover};
+use cassmail_store::folders::FolderList;
 use cassmail_store::traces::{
     EventId, EventKind, ResolvedRecipient, Search, TraceEvent, TraceKey, TraceQuery,
 };
-use cassmail_store::trash::trash_pages;
+use cassmail_store::trash::{TrashEntry, trash_pages};
 use cassmail_store::{Records as _, Store, StoreResult};
 use cassmail_telemetry::{InboundAction, Label as _};
 use futures_util::TryStreamExt as _;
 
 use super::trace_view::TraceView;
+use crate::mailbox::list_all_mail;
 
 /// Events per read.
 const PAGE_SIZE: usize = 200;
@@ -101,8 +104,10 @@ pub struct MessageLocation {
     pub account: AccountId,
     /// Its address; none if the account was removed.
     pub address: Option<Address>,
-    /// Whether the message is listed there now.
+    /// Whether the message is listed there now, in any folder.
     pub is_listed: bool,
+    /// Whether a folder besides the INBOX has it. The trace shows no names of folders.
+    pub is_filed: bool,
     /// Whether it is in the trash of the account.
     pub is_in_trash: bool,
 }
@@ -179,6 +184,7 @@ impl TraceSearch {
             EventKind::Refused(_) => "refused",
             EventKind::Retrieved { .. } => "retrieved",
             EventKind::Removed { .. } => "removed",
+            EventKind::Moved { .. } => "moved",
             EventKind::Imported { .. } => "imported",
             EventKind::Sent(_) => "sent",
             EventKind::Deferred(_) => "deferred",
@@ -417,21 +423,34 @@ impl TraceSearch {
         ids: &[MessageId],
     ) -> StoreResult<MessageLocation> {
         let found = self.store.account(account).await?;
-        let inbox = account.inbox();
-        let listed = self.store.list(inbox).await?;
-        let is_listed = listed.iter().any(|entry| ids.contains(&entry.id));
-        let (mut pages, mut is_in_trash) = (trash_pages(&*self.store, inbox), false);
-        while !(is_listed || is_in_trash)
-            && let Some(page) = pages.try_next().await?
-        {
-            is_in_trash = page.iter().any(|entry| ids.contains(&entry.key.id));
-        }
+        let mut copies = list_all_mail(&*self.store, account).await?;
+        copies.retain(|message| ids.contains(&message.origin()) || ids.contains(&message.entry.id));
+
+        let is_listed = !copies.is_empty();
         Ok(MessageLocation {
             account,
             address: found.map(|(profile, _)| profile.address),
             is_listed,
-            is_in_trash,
+            is_filed: copies.iter().any(|message| !message.folder.is_inbox()),
+            is_in_trash: !is_listed && self.is_in_trash(account, ids).await?,
         })
+    }
+
+    async fn is_in_trash(&self, account: AccountId, ids: &[MessageId]) -> StoreResult<bool> {
+        let is_wanted = |entry: &TrashEntry| {
+            ids.contains(&entry.key.id) || ids.contains(&entry.attributes.origin_of(entry.key.id))
+        };
+
+        let list = FolderList::read(&*self.store, account, ReadScope::Local).await?;
+        for folder in list.keys() {
+            let mut pages = trash_pages(&*self.store, folder);
+            while let Some(page) = pages.try_next().await? {
+                if page.iter().any(is_wanted) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// The requested time, within the time that is kept. The clock of another node may be a little
@@ -578,7 +597,9 @@ fn accounts_of(events: &[TraceEvent]) -> BTreeSet<AccountId> {
                 accounts.extend(reached.flat_map(ResolvedRecipient::receivers));
             }
             EventKind::Retrieved { of, .. } => drop(accounts.insert(of.account)),
-            EventKind::Removed { account, .. } | EventKind::Imported { account, .. } => {
+            EventKind::Removed { account, .. }
+            | EventKind::Moved { account, .. }
+            | EventKind::Imported { account, .. } => {
                 accounts.insert(*account);
             }
             EventKind::Refused(_)

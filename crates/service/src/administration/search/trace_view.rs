@@ -88,9 +88,9 @@ impl<'a> TraceView<'a> {
                 self.reduce_refused(refused, at)
             }
             EventKind::Retrieved { of, .. } => self.has(&of.user, at),
-            EventKind::Removed { user, .. } | EventKind::Imported { user, .. } => {
-                self.has(user, at)
-            }
+            EventKind::Removed { user, .. }
+            | EventKind::Moved { user, .. }
+            | EventKind::Imported { user, .. } => self.has(user, at),
             EventKind::Sent(of) | EventKind::Deferred(of) | EventKind::Failed(of) => {
                 // That of a forward which was not even tried is its sender's.
                 event.source = None;

@@ -32,6 +32,8 @@ pub(super) struct UsageEstimate {
     count: Option<MailboxCount>,
     /// When the listing began, if that count is this node's.
     listed_at: Option<Moment>,
+    /// Whether this node has subtracted a removal from that count.
+    is_corrected: bool,
     /// The number of this node's counts.
     pub(super) listings: u64,
     stored: Option<StoredCount>,
@@ -124,7 +126,7 @@ impl UsageEstimate {
                 }
             }
             // It may include deliveries of this node, which then count twice until a listing.
-            _ => (self.count, self.listed_at) = (Some(stored), None),
+            _ => (self.count, self.listed_at, self.is_corrected) = (Some(stored), None, false),
         }
     }
 
@@ -168,6 +170,24 @@ impl UsageEstimate {
         }
     }
 
+    /// Subtracts messages that the count may include or not, so it no longer justifies a refusal.
+    pub(super) fn subtract(&mut self, removed: Usage) {
+        let Some(count) = &mut self.count else {
+            return;
+        };
+        count.usage = count
+            .usage
+            .plus(self.delivered.minus(self.counted))
+            .minus(removed);
+        if !self.limits.are_as_good_as_reached(count.usage) {
+            count.full_since = None;
+        }
+
+        self.counted = self.delivered;
+        self.listed_at = None;
+        self.is_corrected = true;
+    }
+
     /// An unknown number of messages was removed.
     pub(super) fn invalidate(&mut self) {
         (self.count, self.listed_at) = (None, None);
@@ -175,7 +195,8 @@ impl UsageEstimate {
 
     /// The count of this node, if it would tell others more than the stored one.
     pub(super) fn unsaved(&self) -> Option<MailboxCount> {
-        let own = self.listed_at.and(self.count)?;
+        let is_own = self.listed_at.is_some() || self.is_corrected;
+        let own = self.count.filter(|_| is_own)?;
         let Some(stored) = self.stored.and_then(|stored| stored.count) else {
             return Some(own);
         };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cassmail_mail::{AccountId, Moment};
 use cassmail_smtp::server::NoRoom;
-use cassmail_store::{MailboxCount, StoreResult, Usage};
+use cassmail_store::{MailboxCount, MailboxView, StoreResult, Usage, count_usage};
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinSet;
 
@@ -116,16 +116,46 @@ impl Quotas {
         Ok(())
     }
 
-    /// Lists a mailbox, and takes the result as its count.
+    /// The usage before a change that may go beyond the limits. It is counted as before a delivery
+    /// of this size, so it is recent if the limits are reached.
+    pub(super) async fn estimate_before(
+        &self,
+        account: AccountId,
+        limits: QuotaLimits,
+        octets: u64,
+    ) -> StoreResult<Usage> {
+        let random = Some(self.random_u32());
+        let counted = self.refresh(account, limits, octets, random).await?;
+        let estimated = self.known(account, |estimate| estimate.used()).flatten();
+        Ok(estimated.or(counted).unwrap_or_default())
+    }
+
+    /// Subtracts removed messages from the last count, if the store does not know the usage. That
+    /// saves the next delivery a listing of all folders.
+    pub(crate) async fn subtract(&self, account: AccountId, limits: QuotaLimits, removed: Usage) {
+        if limits.are_none() || self.store.exact_usage(account).is_some() {
+            return;
+        }
+
+        self.with(account, limits, |_| ());
+        if let Err(error) = self.read_if_due(account).await {
+            self.log_unknown(&error);
+        }
+        self.known(account, |estimate| estimate.subtract(removed));
+    }
+
+    /// Lists all folders of an account, and takes the result as its count.
     pub(super) async fn count(
         &self,
         account: AccountId,
         limits: QuotaLimits,
     ) -> StoreResult<Usage> {
         let basis = self.before_listing(account);
-        let entries = self.store.list(account.inbox()).await?;
-        self.listed(account, limits, basis, &entries);
-        Ok(Usage::of(&entries))
+        let usage = count_usage(&*self.store, account, MailboxView::default()).await?;
+        if !limits.are_none() {
+            self.with(account, limits, |estimate| estimate.count(basis, usage));
+        }
+        Ok(usage)
     }
 
     async fn save(&self, account: AccountId) -> StoreResult<()> {

@@ -3,9 +3,9 @@
 //! A store that only one process uses knows the usage exactly (`exact.rs`). For a store that
 //! several nodes share, it is a cheap estimate (`estimating.rs`), as follows.
 //!
-//! A listing is exact, and the store keeps the last one as the *count* of the mailbox. It comes
-//! with the look-up of a recipient, so a delivery needs no request for it. A node adds what it has
-//! delivered itself, and lists the mailbox again:
+//! A listing of all folders is exact, and the store keeps the last one as the *count* of the
+//! mailbox. It comes with the look-up of a recipient, so a delivery needs no request for it. A node
+//! adds what it has delivered itself, subtracts what it has removed, and lists the mailbox again:
 //!
 //! * by chance, which is the higher the more of the room a message takes. So all nodes together
 //!   count about eight times while that room is used up, however many they are;
@@ -231,8 +231,45 @@ impl Quotas {
         CountBasis::new(self.estimates.lock().get(&account), now, wall)
     }
 
-    /// Takes the result of a listing that began on this basis. Returns what is needed to subtract
-    /// later removals; nothing for an account without limits, or if the store knows the usage.
+    /// The usage before its owner adds this much to a mailbox, or moves it; none without limits.
+    pub(crate) async fn usage_before(
+        &self,
+        receiver: Receiver,
+        octets: u64,
+    ) -> StoreResult<Option<Usage>> {
+        let limits = self.limits(receiver.quota);
+        if limits.are_none() {
+            return Ok(None);
+        }
+        let usage = match self.store.exact_usage(receiver.account) {
+            Some(exact) => exact.await?,
+            None => {
+                self.estimate_before(receiver.account, limits, octets)
+                    .await?
+            }
+        };
+        Ok(Some(usage))
+    }
+
+    /// Reserves room whether the mailbox has it or not.
+    pub(crate) fn reserve_anyway(
+        self: &Arc<Self>,
+        account: AccountId,
+        usage: Usage,
+    ) -> Reservation {
+        let mut messages = Vec::new();
+        self.with_reserved(account, |mailbox| {
+            mailbox.reserve(usage);
+            messages.push((account, usage));
+        });
+        Reservation {
+            quotas: Arc::clone(self),
+            messages,
+        }
+    }
+
+    /// Takes a listing of all mail of an account that began on this basis. Returns what is needed
+    /// to subtract later removals; nothing without limits, or if the store knows the usage.
     pub(crate) fn listed(
         &self,
         account: AccountId,
@@ -450,6 +487,11 @@ impl Reservation {
             Err(error) => error.kind() == ErrorKind::Indeterminate,
         };
         self.end(may_be_there);
+    }
+
+    /// Gives the room back: nothing was sent to the store.
+    pub fn cancel(mut self) {
+        self.end(false);
     }
 
     fn end(&mut self, may_be_there: bool) {

@@ -6,7 +6,9 @@ use std::ops::ControlFlow;
 
 use cassmail_mail::{Address, Domain, UnixTime};
 use cassmail_store::directory::{AccountState, AddressEntry, DomainEntry, Quota};
-use cassmail_store::{MailboxCount, Records as _, Store, StoreError, Usage};
+use cassmail_store::{
+    MailboxCount, MailboxView, Records as _, Store, StoreError, Usage, count_usage,
+};
 
 use super::rule::{Fullness, QuotaLimits};
 
@@ -79,7 +81,7 @@ pub async fn recount(
                 continue;
             }
             let stored = store.usage(id).await?;
-            let usage = Usage::of(&store.list(id.inbox()).await?);
+            let usage = count_usage(store, id, MailboxView::default()).await?;
             found.full += is_full(usage);
             if stored.is_some_and(|stored| !limits.is_outdated(stored.usage, usage)) {
                 continue;

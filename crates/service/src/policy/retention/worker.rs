@@ -13,9 +13,10 @@ use cassmail_mail::{AccountId, Address, Clock, Domain, MaildropEntry, MessageId,
 use cassmail_store::directory::{
     AccountState, AddressEntry, DomainEntry, Profile, Quota, Retention,
 };
+use cassmail_store::folders::FolderList;
 use cassmail_store::traces::RemovedBy;
 use cassmail_store::trash::{Purge, TrashTimes, trash_days};
-use cassmail_store::{Records as _, Store, StoreError, Timeout};
+use cassmail_store::{ReadScope, Records as _, Store, StoreError, Timeout};
 use cassmail_telemetry::{Metrics, Outcome, chain, event};
 
 use super::lease::{NextStep, RetentionLease};
@@ -271,13 +272,17 @@ impl RetentionWorker {
         // Written before the work, so that other nodes leave it to this one.
         at_work.write(&*self.store).await?;
         let mut domains = DomainPolicies::new();
+        let may_have_folders = match self.store.folders().filter(|_| has_trash) {
+            Some(folders) => folders.has_imap_data().await?,
+            None => false,
+        };
         let page = self.store.records(after, PAGE_SIZE).await?;
         let last = page.last().map(|(address, _)| address.to_string());
         for (address, entry) in page {
             if let AddressEntry::Account { id, .. } = entry {
                 let mut done = self.apply_rule(id, &mut domains, today, total).await;
                 if has_trash {
-                    done = done.and(self.purge_trash(id, today).await);
+                    done = done.and(self.purge_trash(id, today, may_have_folders).await);
                 }
                 total.count_account(&address, done);
                 self.pause().await;
@@ -340,15 +345,27 @@ impl RetentionWorker {
         Ok(policy)
     }
 
-    async fn purge_trash(&self, id: AccountId, today: Today) -> Result<(), StoreError> {
+    async fn purge_trash(
+        &self,
+        id: AccountId,
+        today: Today,
+        may_have_folders: bool,
+    ) -> Result<(), StoreError> {
         let is_proven = |times: TrashTimes| {
             self.trusted_clock.proven_since(times.removed_at)
                 >= times.kept_until.since(times.removed_at)
         };
-        self.store
-            .purge(id.inbox(), Purge::Expired(today.time, &is_proven))
-            .await
-            .map(drop)
+        let expired = Purge::Expired(today.time, &is_proven);
+
+        let mut purged = self.store.purge(id.inbox(), expired).await.map(drop);
+        if may_have_folders {
+            let list = FolderList::read(&*self.store, id, ReadScope::Local).await?;
+            // One damaged trash must not keep the others from expiring.
+            for &folder in list.entries().keys() {
+                purged = purged.and(self.store.purge(folder, expired).await.map(drop));
+            }
+        }
+        purged
     }
 
     async fn apply_rule(

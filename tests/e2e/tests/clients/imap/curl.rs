@@ -33,7 +33,7 @@ fn send(client: &ClientRun<'_>) {
 fn mail_that_curl_has_sent_is_read_by_curl() {
     at_both_ports("curl", |client, other_node| {
         send(client);
-        assert!(curl(client, "", &[]).ends_with(b" INBOX\r\n"));
+        assert!(String::from_utf8_lossy(&curl(client, "", &[])).contains(" INBOX\r\n"));
         assert_eq!(curl(client, "INBOX?UNSEEN", &[]), b"* SEARCH 1\r\n");
 
         let fetched = curl(client, "INBOX;UID=1", &[]);

@@ -165,7 +165,9 @@ impl Handler for WatchedHandler<'_> {
 
     async fn answer(&mut self, question: Question) -> Answer {
         match question {
-            Question::Select | Question::Status | Question::Refresh => self.refresh(question).await,
+            Question::Select(_) | Question::Status(_) | Question::Refresh => {
+                self.refresh(question).await
+            }
             Question::LatestView | Question::NextPortion => self.show_latest(question).await,
             Question::ChangeFlags(uids, change) => self.store(uids, change).await,
             Question::Expunge(uids) => self.expunge(uids).await,

@@ -94,8 +94,8 @@ async fn an_empty_poll_costs_two_requests_also_if_its_account_uses_imap() {
 
     let poll = async {
         let found = server.store.look_up(*account).await.unwrap().unwrap();
-        let listed = server.store.list_from(account.inbox(), found.view);
-        assert_eq!(listed.await.unwrap(), []);
+        let listed = server.store.list_inbox(*account, found.view);
+        assert_eq!(listed.await.unwrap().entries, []);
     };
     let statements = mailbox.statements_of(poll).await;
     assert_eq!(statements.len(), 2, "{statements:?}");
