@@ -20,7 +20,7 @@ use crate::server::Server;
 use crate::work::imap::{self, IMAP_CLIENTS};
 use crate::work::poll::{PollStyle, poll};
 use crate::work::settings::{Subject, observe};
-use crate::work::{MOVING_MAILBOX, contest, queue, records, scrub, succession, trash};
+use crate::work::{MOVING_MAILBOX, contest, filing, queue, records, scrub, succession, trash};
 use crate::world::{World, command_failed};
 
 /// The silence after which another data center finishes the spool records of a dead node.
@@ -53,6 +53,9 @@ const CONFIRMATION_DELAY: Duration = Duration::from_hours(2 * 24);
 /// The time in which the servers find and purge expired trash.
 const PURGE_TIME: Duration = Duration::from_mins(6);
 
+/// The time after which LIST shows a deleted folder that has got mail.
+const DELETED_FOLDER_DELAY: Duration = Duration::from_hours(1);
+
 /// Cassandra warns of a read that passes more tombstones.
 const MAX_TOMBSTONES: u64 = 1000;
 
@@ -78,6 +81,9 @@ pub(crate) fn check_recovery(world: &mut World, plan: &Plan) -> Verdict {
     }
     check_each_data_center_alone(world, plan)?;
     complete_scrub(world, Heal::Nothing)?;
+    if plan.has_filing() {
+        check_filed_mail(world)?;
+    }
     if plan.settings.trash_days > 0 {
         world.suspend_all(SECOND_SCRUB_DELAY);
         complete_scrub(world, Heal::Nothing)?;
@@ -305,6 +311,18 @@ fn check_imap_clients(world: &mut World) -> Verdict {
     Ok(())
 }
 
+/// Each node has to show all filed mail, once it has looked into the deleted folders again.
+fn check_filed_mail(world: &mut World) -> Verdict {
+    world.suspend_all(DELETED_FOLDER_DELAY);
+    world.pass(MAX_RECOVERY_TIME)?;
+    for server in one_server_of_each_data_center(world).values() {
+        world.call(server, async |server| {
+            Box::pin(filing::check_by_imap(&server)).await
+        })??;
+    }
+    Ok(())
+}
+
 /// Cuts the data centers off from each other, so that no read can repair what one has missed.
 fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
     let others = 1..plan.layout.data_centers;
@@ -317,6 +335,11 @@ fn check_each_data_center_alone(world: &mut World, plan: &Plan) -> Verdict {
             world.call(server, async move |server| {
                 poll(&server, mailbox, PollStyle::FetchAll).await;
             })?;
+        }
+        if plan.has_filing() {
+            let texts = world.call(server, async |server| filing::stored_texts(&server).await)?;
+            let texts = texts.map_err(|error| command_failed(&error))?;
+            world.run.checker().filing.check_all(&texts)?;
         }
         check_settings(world, plan, server)?;
         if plan.settings.trash_days > 0 {
@@ -367,6 +390,10 @@ fn check_space(world: &mut World, plan: &Plan) -> Verdict {
             // The second copy of an imported message is removed by the next listing (ADR 32).
             poll(&server, mailbox, PollStyle::Keep).await;
         })?;
+    }
+    if plan.has_filing() {
+        let removed = world.call(&server, async |it| filing::remove_account(&it).await)?;
+        removed.map_err(|error| command_failed(&error))?;
     }
     world.pass(MAX_GOSSIP_DELAY)?;
 

@@ -6,6 +6,7 @@
 
 mod accounts;
 mod disturbances;
+mod filing;
 mod imap;
 mod keys;
 mod mailboxes;
@@ -23,9 +24,12 @@ use std::time::Duration;
 use cassmail_mail::AccountId;
 
 use crate::process::ProcessId;
+use crate::work::filing::FILING_MAILBOX;
 use crate::work::{DOMAIN, MOVING_MAILBOX};
 pub(crate) use accounts::{NameChange, NamedAccount};
 pub(crate) use disturbances::{Disturbances, HINT_TABLE};
+use filing::FilingLedger;
+pub(crate) use filing::{Instance, Place, Stem};
 use imap::ImapLedger;
 pub(crate) use imap::{FLAG_NAMES, MAX_VIEW_DELAY, ShownMessage, View};
 use keys::KeyLedger;
@@ -93,6 +97,7 @@ pub(crate) struct Checker {
     pub(crate) outages: Outages,
     pub(crate) mailboxes: MailboxLedger,
     pub(crate) imap: ImapLedger,
+    pub(crate) filing: FilingLedger,
     pub(crate) outbound: OutboundLedger,
     pub(crate) accounts: Vec<NamedAccount>,
     pub(crate) settings: SettingsLedger,
@@ -108,6 +113,7 @@ impl Checker {
             outages: Outages::default(),
             mailboxes: MailboxLedger::default(),
             imap: ImapLedger::default(),
+            filing: FilingLedger::default(),
             outbound: OutboundLedger::default(),
             accounts: Vec::new(),
             settings: SettingsLedger::default(),
@@ -125,7 +131,9 @@ impl Checker {
         now: Duration,
     ) {
         for recipient in recipients {
-            if is_local(recipient) {
+            if recipient == FILING_MAILBOX {
+                self.filing.offered(message, Stem::of("INBOX"), now);
+            } else if is_local(recipient) {
                 self.mailboxes.offered(recipient, message);
             } else {
                 self.outbound.offered(recipient, message, to, now);
@@ -144,7 +152,9 @@ impl Checker {
         // a request fails.
         let may_be_delayed = recipients.len() > 1 && reply.is_disturbed;
         for recipient in recipients {
-            if is_local(recipient) {
+            if recipient == FILING_MAILBOX {
+                self.filing.accepted(&message.subject);
+            } else if is_local(recipient) {
                 self.mailboxes
                     .accepted(recipient, &message.subject, reply, may_be_delayed);
             } else {

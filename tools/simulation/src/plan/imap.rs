@@ -197,12 +197,12 @@ impl Plan {
         }
     }
 
-    fn add_job(&mut self, at: Duration, kind: JobKind, random: &mut Random) {
+    pub(super) fn add_job(&mut self, at: Duration, kind: JobKind, random: &mut Random) {
         self.jobs
             .push(self.job(at.min(self.duration), kind, random));
     }
 
-    fn add_fault(
+    pub(super) fn add_fault(
         &mut self,
         at: Duration,
         after: Option<Trigger>,

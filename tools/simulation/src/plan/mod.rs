@@ -4,6 +4,7 @@
 //! fault would often undo what another has prepared.
 
 mod faults;
+mod filing;
 mod growth;
 mod imap;
 mod key_changes;
@@ -152,6 +153,7 @@ impl Plan {
         }
         plan.add_key_changes(&mut random.clone().fork());
         plan.add_imap(&mut random.clone().fork().fork());
+        plan.add_filing(&mut random.clone().fork().fork().fork());
         plan
     }
 

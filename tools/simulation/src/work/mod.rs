@@ -5,6 +5,7 @@ pub(crate) mod accounts;
 pub(crate) mod cold;
 pub(crate) mod contest;
 pub(crate) mod encryption;
+pub(crate) mod filing;
 pub(crate) mod imap;
 mod mail;
 pub(crate) mod poll;
@@ -22,6 +23,7 @@ use cassmail_store_cassandra::scrub::Heal;
 
 use crate::random::Random;
 use crate::server::Server;
+use filing::FilingJob;
 use imap::{IMAP_MAILBOX, ImapSession};
 use poll::PollStyle;
 
@@ -58,6 +60,7 @@ pub(crate) enum JobKind {
     DeliverForImap,
     /// One of these clients connects.
     Imap(ImapSession),
+    Filing(FilingJob),
     /// Mail arrives at the old server, and its owner polls here.
     Import,
     QueueCommand,
@@ -112,6 +115,7 @@ impl Job {
             }
             JobKind::DeliverForImap => mail::deliver_to(server, IMAP_MAILBOX, random).await,
             JobKind::Imap(session) => Box::pin(imap::connect(server, session, random)).await,
+            JobKind::Filing(job) => Box::pin(filing::perform(server, job, random)).await,
             JobKind::Import => {
                 mail::deliver_to_old_server(server.run(), random);
                 poll::poll(server, MOVING_MAILBOX, PollStyle::any(random)).await;

@@ -37,7 +37,7 @@ pub(crate) async fn kept_texts(
     Ok(texts)
 }
 
-async fn read(open: StoreFuture<'_, Box<dyn BodyReader>>) -> StoreResult<String> {
+pub(super) async fn read(open: StoreFuture<'_, Box<dyn BodyReader>>) -> StoreResult<String> {
     let mut body = open.await?;
     let mut text = Vec::new();
     while let Some(piece) = body.next().await? {

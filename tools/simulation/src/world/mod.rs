@@ -17,7 +17,7 @@ use crate::checker::{Excuse, Verdict, Violation, require};
 use crate::plan::{Growth, Plan, PlannedFault, Settings};
 use crate::run::Run;
 use crate::server::Server;
-use crate::work::{Job, accounts, settings};
+use crate::work::{Job, accounts, filing, settings};
 use faults::Recovery;
 use machine::Machine;
 
@@ -101,6 +101,10 @@ impl World {
         self.accounts = created.map_err(|error| command_failed(&error))?;
         if plan.has_settings() {
             let created = self.call(&server, async |server| settings::set_up(&server).await)?;
+            created.map_err(|error| command_failed(&error))?;
+        }
+        if plan.has_filing() {
+            let created = self.call(&server, async |server| filing::set_up(&server).await)?;
             created.map_err(|error| command_failed(&error))?;
         }
         self.pass(CACHE_TTL)

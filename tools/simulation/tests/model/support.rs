@@ -41,7 +41,7 @@ pub(crate) struct TestCluster {
 pub(crate) struct TestServer {
     pub(crate) store: Cassandra,
     pub(crate) client: Client,
-    pub(crate) minter: IdMinter,
+    pub(crate) minter: Arc<IdMinter>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
@@ -94,7 +94,7 @@ impl TestCluster {
         TestServer {
             store: store.expect("opening"),
             client,
-            minter: IdMinter::new(node),
+            minter: Arc::new(IdMinter::new(node)),
             clock,
         }
     }
@@ -132,7 +132,7 @@ impl TestServer {
 
     pub(crate) fn services(&self) -> Services {
         let (store, node) = (Arc::new(self.store.clone()), self.client.id() as u64);
-        let ids = Arc::new(IdMinter::new(NodeId::from_random(node << 8)));
+        let ids = Arc::clone(&self.minter);
         let mut options = ServiceOptions::for_tests(node);
         options.passwords.cpu_work = CpuWork::InPlace;
         Services::new(store, ids, self.clock.clone(), &Arc::default(), options).expect("services")

@@ -67,7 +67,7 @@ impl<'a> Connection<'a> {
     /// The texts of those messages that still exist.
     pub(super) async fn fetch(&mut self, uids: &[Uid]) -> Result<BTreeMap<Uid, String>, Refused> {
         let output = self.read_texts(&uid_set(uids), "BODY.PEEK[]").await?;
-        Ok(output.split("(UID ").filter_map(uid_and_text).collect())
+        Ok(texts_in(&output))
     }
 
     /// Fetches an item that needs the texts. As for RETR, a cut excuses a failure: a row may have
@@ -183,7 +183,12 @@ impl<'a> Connection<'a> {
     }
 }
 
-pub(super) fn uid_set(uids: &[Uid]) -> String {
+/// The literals of FETCH responses that have one each.
+pub(crate) fn texts_in(output: &str) -> BTreeMap<Uid, String> {
+    output.split("(UID ").filter_map(uid_and_text).collect()
+}
+
+pub(crate) fn uid_set(uids: &[Uid]) -> String {
     let uids: Vec<_> = uids.iter().map(ToString::to_string).collect();
     uids.join(",")
 }

@@ -14,7 +14,8 @@ use crate::checker::{FLAG_NAMES, Phase, ShownMessage, Verdict, Violation};
 use crate::random::Random;
 use crate::server::Server;
 pub(crate) use cache::ClientCache;
-use connection::{Connection, Refused, uid_set};
+use connection::{Connection, Refused};
+pub(super) use connection::{texts_in, uid_set};
 
 /// The mailbox of all IMAP clients. There is only one, so that their commands collide.
 pub(crate) const IMAP_MAILBOX: &str = MAILBOXES[0];

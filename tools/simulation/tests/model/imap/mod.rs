@@ -6,6 +6,7 @@
 //! | how soon an idling client hears of mail, and what that costs | `idle` |
 //! | how soon a revoked login ends | `logins` |
 //! | large folders, many keywords, removed accounts | `limits` |
+//! | other folders in a cut, in a scrub, and after their account | `folders` |
 //! | changes in buckets that take no mail | `stamps` |
 //! | a slow node and its successor | `takeovers` |
 //! | an undelete that races with a removal | `undeletes` |
@@ -14,6 +15,7 @@
 
 mod cluster_life;
 mod cuts;
+mod folders;
 mod idle;
 mod limits;
 mod logins;
