@@ -7,6 +7,7 @@ mod configuration;
 mod dkim;
 mod dots;
 mod embedded_records;
+mod folder_names;
 mod headers;
 mod imap;
 mod imap_folder;
@@ -59,7 +60,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 40] = [
+pub const TARGETS: [Target; 41] = [
     smtp_command::TARGET,
     smtp::SESSION,
     smtp::LOGIN,
@@ -69,6 +70,7 @@ pub const TARGETS: [Target; 40] = [
     pop3_client::TARGET,
     imap::SESSION,
     imap::MESSAGES,
+    folder_names::TARGET,
     sasl_exchange::TARGET,
     tokens::TARGET,
     sts_policies::TARGET,
