@@ -136,6 +136,7 @@ pub(super) fn with_imap_programs(programs: &Programs) -> Result<Job> {
     let servers = programs.test(END_TO_END, "servers")?;
     Ok(TWO_BY_ONE.job(vec![
         Step::tests(servers, &["compared::imap::", "thunderbird::imap::"])?,
+        Step::tests(servers, &["folders::clients_notice_nothing"])?,
         Step::tests(servers, &["--ignored", "thunderbird::cut::"])?,
     ]))
 }

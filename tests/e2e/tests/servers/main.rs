@@ -10,10 +10,12 @@ mod dane;
 #[path = "../clients/endpoint.rs"]
 #[expect(dead_code, reason = "mbsync is the only client of that kind here")]
 mod endpoint;
+mod folders;
 mod inbound;
 mod knot;
 mod ldap;
 #[path = "../clients/imap/mbsync.rs"]
+#[expect(dead_code, reason = "only the tests of clients change its folders")]
 mod mbsync;
 mod moving;
 mod namespace;

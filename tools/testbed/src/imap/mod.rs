@@ -106,7 +106,16 @@ impl ImapClient {
     /// Uploads a message. `attributes` are its flags and its date as APPEND takes them.
     #[track_caller]
     pub fn append(&mut self, attributes: &str, message: &[u8]) {
-        let line = format!("APPEND INBOX {attributes} {{{}+}}\r\n", message.len());
+        self.append_to("INBOX", attributes, message);
+    }
+
+    /// Like [`Self::append`], to any folder.
+    #[track_caller]
+    pub fn append_to(&mut self, folder: &str, attributes: &str, message: &[u8]) {
+        let line = format!(
+            "APPEND \"{folder}\" {attributes} {{{}+}}\r\n",
+            message.len()
+        );
         self.command([line.as_bytes(), message].concat());
     }
 
@@ -154,6 +163,34 @@ impl ImapClient {
         };
         let messages = self.fetch("1:*", "FLAGS ENVELOPE");
         messages.iter().map(describe).collect()
+    }
+
+    /// The name of each folder that can be selected, in the order of ASCII.
+    #[track_caller]
+    pub fn folders(&mut self) -> Vec<String> {
+        let name = |response: &Vec<u8>| {
+            let values = ImapValue::parse_line(response);
+            let is_level = |attribute: &ImapValue| attribute.text() == "\\Noselect";
+            let is_folder = values[1].text() == "LIST" && !values[2].list().iter().any(is_level);
+            is_folder.then(|| values[4].text())
+        };
+        let responses = self.command("LIST \"\" *");
+        let mut names: Vec<_> = responses.iter().filter_map(name).collect();
+        names.sort();
+        names
+    }
+
+    /// The [overview](Self::overview) of all folders, each line behind the name of its folder. The
+    /// INBOX is selected afterwards.
+    #[track_caller]
+    pub fn overview_of_all(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for name in self.folders() {
+            self.command(format!("EXAMINE \"{name}\""));
+            lines.extend(self.overview().iter().map(|line| format!("{name}: {line}")));
+        }
+        self.command("SELECT INBOX");
+        lines
     }
 
     #[track_caller]

@@ -1,4 +1,4 @@
-//! mbsync, and the Maildir that it keeps equal to the INBOX.
+//! mbsync, and the Maildirs that it keeps equal to the folders.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,12 +8,37 @@ use cassmail_testbed::{PASSWORD, last_line, message_about};
 
 use crate::endpoint::{ClientRun, TlsMode, with_lf};
 
-/// The local copy of the INBOX.
+/// The local copy of a folder.
 pub(crate) struct Maildir(PathBuf);
 
 impl Maildir {
     pub(crate) fn of(client: &ClientRun<'_>) -> Self {
-        Self(client.home.join("mail/INBOX"))
+        Self::named(client, "INBOX")
+    }
+
+    pub(crate) fn named(client: &ClientRun<'_>, name: &str) -> Self {
+        Self(client.home.join("mail").join(name))
+    }
+
+    pub(crate) fn create(client: &ClientRun<'_>, name: &str) -> Self {
+        let maildir = Self::named(client, name);
+        for part in ["cur", "new", "tmp"] {
+            fs::create_dir_all(maildir.0.join(part)).unwrap();
+        }
+        maildir
+    }
+
+    /// Deletes the folder in the way that mbsync passes on.
+    pub(crate) fn delete(&self) {
+        fs::remove_dir_all(self.0.join("cur")).unwrap();
+    }
+
+    /// Moves a message as a mail reader does, which gives its file a new name.
+    pub(crate) fn move_to(&self, subject: &str, target: &Self) {
+        let path = target
+            .0
+            .join(format!("cur/1600000000.{subject}.laptop:2,S"));
+        fs::rename(self.path_of(subject), path).unwrap();
     }
 
     /// The subject of each whole message, followed by the letters of its flags, in the order of the
@@ -65,6 +90,15 @@ impl Maildir {
 
 /// By default, mbsync neither creates the Maildir nor removes deleted mail.
 pub(crate) fn mbsync(client: &ClientRun<'_>) -> Command {
+    with_channel(client, "Create Near")
+}
+
+/// mbsync for all folders, which it creates and deletes on both sides.
+pub(crate) fn mbsync_all(client: &ClientRun<'_>) -> Command {
+    with_channel(client, "Patterns *\nCreate Both\nRemove Both")
+}
+
+fn with_channel(client: &ClientRun<'_>, channel: &str) -> Command {
     let tls = match client.endpoint.tls {
         TlsMode::Implicit => "SSLType IMAPS\n",
         TlsMode::Clear | TlsMode::Upgrade => "",
@@ -72,8 +106,8 @@ pub(crate) fn mbsync(client: &ClientRun<'_>) -> Command {
     let config = format!(
         "IMAPStore server\nHost localhost\nPort {}\nUser {}\nPass {PASSWORD}\n\
          CertificateFile {}\n{tls}\n\
-         MaildirStore laptop\nInbox ~/mail/INBOX\n\n\
-         Channel inbox\nFar :server:\nNear :laptop:\nCreate Near\nExpunge Both\n",
+         MaildirStore laptop\nPath ~/mail/\nInbox ~/mail/INBOX\nSubFolders Verbatim\n\n\
+         Channel mail\nFar :server:\nNear :laptop:\n{channel}\nExpunge Both\n",
         client.port(),
         client.endpoint.address(),
         client.certificate().display(),

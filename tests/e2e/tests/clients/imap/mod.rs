@@ -1,4 +1,4 @@
-//! Real IMAP clients on the INBOX. Their settings name the account, the certificate and the local
+//! Real IMAP clients. Their settings name the account, the certificate and the local
 //! folders; all others are the defaults.
 //!
 //! On Cassandra, deliveries and the other devices of the user go to another node than the client.
@@ -6,6 +6,7 @@
 mod curl;
 mod fetchmail;
 mod imaplib;
+mod imaptest;
 mod mbsync;
 mod mutt;
 mod outages;

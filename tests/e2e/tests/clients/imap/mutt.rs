@@ -2,10 +2,10 @@
 
 use std::process::Command;
 
-use cassmail_testbed::{PASSWORD, deliver_to_bob, message_about};
+use cassmail_testbed::{ImapClient, PASSWORD, deliver_to_bob, message_about};
 
-use super::{at_both_ports, overview, whole_copies};
-use crate::endpoint::{ClientRun, run_successfully, with_lf};
+use super::{at_both_ports, at_port, overview, whole_copies};
+use crate::endpoint::{ClientRun, IMAPS, run_successfully, with_lf};
 
 /// A command for mutt that opens the INBOX, which is also `!`, and presses these keys.
 pub(super) fn mutt(client: &ClientRun<'_>, keys: &str) -> Command {
@@ -49,5 +49,48 @@ fn mutt_reads_searches_flags_uploads_and_deletes() {
             overview(other_node),
             ["first Old \\Flagged", "large \\Seen", "draft"]
         );
+    });
+}
+
+#[test]
+fn mutt_creates_renames_and_deletes_folders_and_files_its_mail() {
+    at_port(IMAPS, "mutt", |client, other_node| {
+        deliver_to_bob(other_node, &["first", "second"]);
+        let settings = format!(
+            "folder=imaps://localhost:{} record=+Sent postponed=+Drafts editor=true sendmail=true \
+             fast_reply=yes abort_unmodified=no recall=no confirmappend=no delete=yes",
+            client.port()
+        );
+        let create = |name| format!("<create-mailbox><kill-line>{name}<enter>");
+        let find = |name| format!("<first-entry><search><kill-line>{name}<enter>");
+        let compose = |subject| format!("<mail>ann@example.org<enter>{subject}<enter>");
+
+        let keys = [
+            &format!("<enter-command>set {settings}<enter>"),
+            "<change-folder>?",
+            &create("Work"),
+            &create("Old"),
+            &find("Work"),
+            "<rename-mailbox><kill-line>Entw\u{fc}rfe<enter>",
+            &find("Old"),
+            "<delete-mailbox>y<exit>",
+            "<first-entry><save-message><kill-line>+Entw\u{fc}rfe<enter><sync-mailbox>",
+            &compose("draft"),
+            "<postpone-message>",
+            &compose("sent"),
+            "<send-message><exit>",
+        ];
+        run_successfully(&mut mutt(client, &keys.concat()), b"");
+
+        let mut phone = ImapClient::open(other_node, client.endpoint.account);
+        let own = |name: &String| ["Work", "Old"].contains(&name.as_str());
+        assert!(!phone.folders().iter().any(own));
+        let expected = [
+            "Drafts: draft \\Draft",
+            "Entw&APw-rfe: first",
+            "INBOX: second",
+            "Sent: sent \\Seen",
+        ];
+        assert_eq!(phone.overview_of_all(), expected);
     });
 }

@@ -1,12 +1,12 @@
-//! mbsync and offlineimap, which keep a Maildir equal to the INBOX.
+//! mbsync and offlineimap, which keep Maildirs equal to the folders.
 
 use std::process::Command;
 
 use cassmail_testbed::{ImapClient, PASSWORD, Server, deliver_to_bob};
 
-use super::mbsync::{Maildir, mbsync};
-use super::{at_both_ports, overview};
-use crate::endpoint::{ClientRun, TlsMode, run_successfully};
+use super::mbsync::{Maildir, mbsync, mbsync_all};
+use super::{at_both_ports, at_port, overview};
+use crate::endpoint::{ClientRun, IMAPS, TlsMode, run_successfully};
 
 fn offlineimap(client: &ClientRun<'_>) -> Command {
     let tls = match client.endpoint.tls {
@@ -72,5 +72,68 @@ fn mbsync_carries_mail_flags_and_removals_both_ways() {
 fn offlineimap_carries_mail_flags_and_removals_both_ways() {
     at_both_ports("offlineimap", |client, other_node| {
         changes_travel_both_ways(client, other_node, offlineimap);
+    });
+}
+
+/// Neither program can rename a folder, but each follows when another device does.
+fn folders_travel_both_ways(
+    client: &ClientRun<'_>,
+    phone: &mut ImapClient,
+    command: fn(&ClientRun<'_>) -> Command,
+) {
+    let synchronize = || run_successfully(&mut command(client), b"");
+    let maildir = |name| Maildir::named(client, name);
+    synchronize();
+
+    maildir("INBOX").move_to("first", &Maildir::create(client, "Work"));
+    maildir("Drafts").add("draft", "D");
+    maildir("Sent").add("sent", "S");
+    synchronize();
+    let expected = [
+        "Drafts: draft \\Draft",
+        "INBOX: second",
+        "Sent: sent \\Seen",
+        "Work: first \\Seen",
+    ];
+    assert_eq!(phone.overview_of_all(), expected);
+
+    phone.command("CREATE Bills");
+    phone.command("MOVE 1 Bills");
+    phone.command("RENAME Bills Paid");
+    synchronize();
+    assert_eq!(maildir("Paid").overview(), ["second"]);
+    assert_eq!(maildir("INBOX").overview(), [""; 0]);
+}
+
+#[test]
+fn mbsync_creates_fills_and_deletes_folders() {
+    at_port(IMAPS, "mbsync", |client, other_node| {
+        deliver_to_bob(other_node, &["first", "second"]);
+        let mut phone = ImapClient::open(other_node, client.endpoint.account);
+        folders_travel_both_ways(client, &mut phone, mbsync_all);
+
+        // To mbsync, a new name is a new folder. It deletes only empty ones.
+        let work = Maildir::named(client, "Work");
+        work.move_to("first", &Maildir::create(client, "Job/2026"));
+        run_successfully(&mut mbsync_all(client), b"");
+        work.delete();
+        run_successfully(&mut mbsync_all(client), b"");
+
+        assert!(!phone.folders().contains(&"Work".to_owned()));
+        let filed = "Job/2026: first \\Seen".to_owned();
+        assert!(phone.overview_of_all().contains(&filed));
+    });
+}
+
+#[test]
+fn offlineimap_creates_fills_and_deletes_folders() {
+    at_port(IMAPS, "offlineimap", |client, other_node| {
+        deliver_to_bob(other_node, &["first", "second"]);
+        let mut phone = ImapClient::open(other_node, client.endpoint.account);
+        folders_travel_both_ways(client, &mut phone, offlineimap);
+
+        run_successfully(offlineimap(client).arg("--delete-folder=Work"), b"");
+
+        assert!(!phone.folders().contains(&"Work".to_owned()));
     });
 }

@@ -125,6 +125,76 @@ function withSubject(inbox, subject) {
   return message;
 }
 
+// Waits for the next event of this kind in any folder.
+function folderEvent(services, kind, start) {
+  return new Promise(resolve => {
+    services.mfn.addListener({ [kind]: resolve }, services.mfn[kind]);
+    start();
+  });
+}
+
+// A message that is dragged into another folder.
+function moveMessage(services, message, target) {
+  return new Promise((resolve, reject) => {
+    const listener = copyListener(resolve, reject);
+    services.copy.copyMessages(message.folder, [message], target, true, listener, null, false);
+  });
+}
+
+// "Save as Draft" or "Send", until Thunderbird has stored its copy.
+function compose(services, server, subject, mode) {
+  const account = services.accounts.findAccountForServer(server);
+  const identity = account.defaultIdentity;
+  const fields = Cc["@mozilla.org/messengercompose/composefields;1"].createInstance(
+    Ci.nsIMsgCompFields
+  );
+  Object.assign(fields, { from: identity.email, to: "alice@example.org", subject });
+
+  const sender = Cc["@mozilla.org/messengercompose/send;1"].createInstance(Ci.nsIMsgSend);
+  return new Promise((resolve, reject) => {
+    const listener = {
+      ...copyListener(resolve, reject),
+      QueryInterface: ChromeUtils.generateQI(["nsIMsgSendListener", "nsIMsgCopyServiceListener"]),
+      onStartSending() {},
+      onSendProgress() {},
+      onStatus() {},
+      onGetDraftFolderURI() {},
+      onStopSending() {},
+    };
+    sender
+      .createAndSendMessage(
+        null, identity, account.key, fields, false, false, mode, null,
+        "text/plain", "Hello.\r\n", null, null, listener, "", "", Ci.nsIMsgCompType.New
+      )
+      .catch(reject);
+  });
+}
+
+// The steps for other folders than the inbox. Returns whether there is such a step.
+async function folderStep(services, inbox, verb, words) {
+  const root = inbox.rootFolder;
+  const folder = name => root.descendants.find(one => one.name == name);
+  if (verb == "create") {
+    await folderEvent(services, "folderAdded", () => root.createSubfolder(words[0], null));
+  } else if (verb == "rename") {
+    await runUrl(listener => services.imap.renameLeaf(folder(words[0]), words[1], listener, null));
+  } else if (verb == "trash-folder") {
+    const trash = root.getFolderWithFlags(Ci.nsMsgFolderFlags.Trash);
+    await runUrl(listener => services.imap.moveFolder(folder(words[0]), trash, listener, null));
+  } else if (verb == "delete-folder") {
+    await runUrl(listener => services.imap.deleteFolder(folder(words[0]), listener, null));
+  } else if (verb == "move") {
+    await moveMessage(services, withSubject(inbox, words[0]), folder(words[1]));
+  } else if (verb == "save-draft") {
+    await compose(services, inbox.server, words[0], Ci.nsIMsgSend.nsMsgSaveAsDraft);
+  } else if (verb == "send") {
+    await compose(services, inbox.server, words[0], Ci.nsIMsgSend.nsMsgDeliverNow);
+  } else {
+    return false;
+  }
+  return true;
+}
+
 async function imapStep(services, inbox, step) {
   const [verb, ...words] = step.split(" ");
   const argument = words.join(" ");
@@ -158,7 +228,7 @@ async function imapStep(services, inbox, step) {
     write(task.answer + ".subjects", [...inbox.messages].map(describe).sort().join("\n"));
   } else if (verb == "wait") {
     await newMail(services);
-  } else {
+  } else if (!(await folderStep(services, inbox, verb, words))) {
     throw new Error("no such step: " + step);
   }
   return [...inbox.messages].length;
@@ -167,10 +237,9 @@ async function imapStep(services, inbox, step) {
 async function workByImap(services, server) {
   server.password = task.password;
 
-  // Otherwise the first step would list the folders, and take the end of that for its own. The
-  // listing fails if the server refuses to create the folder Trash.
+  // Otherwise the first step would list the folders, and take the end of that for its own.
   const root = server.rootFolder;
-  await runUrl(listener => services.imap.discoverAllFolders(root, listener, null)).catch(() => {});
+  await runUrl(listener => services.imap.discoverAllFolders(root, listener, null));
 
   const inbox = root.subFolders.find(folder =>
     folder.getFlag(Ci.nsMsgFolderFlags.Inbox)

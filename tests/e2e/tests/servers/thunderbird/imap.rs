@@ -19,6 +19,10 @@ user_pref("mail.accountmanager.accounts", "account1");
 user_pref("mail.account.account1.server", "server1");
 user_pref("mail.account.account1.identities", "id1");
 user_pref("mail.identity.id1.useremail", "bob@example.org");
+user_pref("mail.identity.id1.smtpServer", "smtp1");
+user_pref("mail.smtpservers", "smtp1");
+user_pref("mail.smtpserver.smtp1.hostname", "127.0.0.1");
+user_pref("mail.smtpserver.smtp1.authMethod", 1);
 user_pref("mail.server.server1.type", "imap");
 user_pref("mail.server.server1.hostname", "127.0.0.1");
 user_pref("mail.server.server1.userName", "bob@example.org");
@@ -69,8 +73,10 @@ impl Scene {
         let preferences = format!(
             "{PREFERENCES}user_pref(\"mail.server.server1.port\", {port});\n\
              user_pref(\"mail.server.server1.socketType\", {});\n\
+             user_pref(\"mail.smtpserver.smtp1.port\", {});\n\
              user_pref(\"logging.config.LOG_FILE\", \"{}/imap\");\n",
             tls as u8,
+            server.port(Port::Mx),
             self.folder.path().display(),
         );
 
@@ -189,6 +195,38 @@ fn thunderbird_searches_flags_tags_uploads_and_deletes() {
         scene.phone().overview(),
         ["large \\Flagged", "draft \\Seen"]
     );
+}
+
+#[test]
+fn thunderbird_creates_renames_and_deletes_folders_and_files_its_mail() {
+    let Some(scene) = Scene::new() else { return };
+    deliver_to_bob(scene.servers.second(), &["first", "second", "third"]);
+
+    let steps = [
+        "open",
+        "create Work",
+        "create Old",
+        "create Unwanted",
+        "move first Work",
+        "move second Old",
+        "rename Work Job",
+        "trash-folder Old",
+        "delete-folder Unwanted",
+        "save-draft draft",
+        "send sent",
+    ];
+    scene.works(TlsMode::Implicit, &steps);
+
+    let mut phone = scene.phone();
+    assert!(!phone.folders().contains(&"Unwanted".to_owned()));
+    let expected = [
+        "Drafts: draft \\Draft",
+        "INBOX: third",
+        "Job: first",
+        "Sent: sent \\Seen",
+        "Trash/Old: second",
+    ];
+    assert_eq!(phone.overview_of_all(), expected);
 }
 
 #[test]
