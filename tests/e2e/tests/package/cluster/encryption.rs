@@ -1,8 +1,6 @@
 //! What the operators of Cassandra see of encrypted mail.
 
-use std::path::Path;
-
-use super::site::{SETUP_PAGE, Site};
+use super::site::{SETUP_PAGE, Site, nodes_folder};
 use crate::encryption::Markers;
 
 #[test]
@@ -17,8 +15,7 @@ fn no_commit_log_hint_or_sstable_shows_encrypted_mail() {
     site.wait_until_mail_flows();
     let markers = Markers::store(&site);
 
-    let target = Path::new("../../target").canonicalize().unwrap();
-    let nodes = format!("{}/cassandra/net-237", target.display());
+    let nodes = nodes_folder();
     markers.assert_hidden_in(&format!("{nodes}/node1/commitlog"));
     markers.assert_hidden_in(&format!("{nodes}/node[12]/hints"));
 

@@ -6,6 +6,7 @@ mod empty_nodes;
 mod encryption;
 mod failing_nodes;
 mod first_contact;
+mod folders;
 mod growth;
 mod james;
 mod judge;

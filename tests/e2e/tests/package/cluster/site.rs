@@ -1,6 +1,7 @@
 //! A machine with the package and a cluster of Cassandra, on which cassmail has an ordinary role.
 
 use std::ops::Deref;
+use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -191,6 +192,12 @@ impl Site {
         let transcript = self.wait_for(lines, "\n.\n");
         assert_eq!(transcript.matches("RCPT TO:<carl@far.example>").count(), 1);
     }
+}
+
+/// The folder that has a folder for each Cassandra node.
+pub(super) fn nodes_folder() -> String {
+    let target = Path::new("../../target").canonicalize().unwrap();
+    format!("{}/cassandra/net-237", target.display())
 }
 
 /// The statements and commands of a procedure on [`GROWTH_PAGE`], in their order.

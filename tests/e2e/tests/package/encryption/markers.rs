@@ -21,7 +21,7 @@ pub(crate) struct Markers<'m> {
 impl<'m> Markers<'m> {
     /// Stores the encrypted mail first, so that files with all mail in clear have all of it, too.
     pub(crate) fn store(machine: &'m DebianMachine) -> Self {
-        prepare(machine);
+        prepare_markers(machine);
         machine.typed("cassmail encryption use $(cassmail encryption status | cut -f 1)");
         let encrypted = store_each_kind(machine);
 
@@ -37,13 +37,9 @@ impl<'m> Markers<'m> {
     /// Waits until these folders show each kind of mail in clear. Then they show no encrypted one.
     #[track_caller]
     pub(crate) fn assert_hidden_in(&self, folders: &str) {
-        let search = |prefix| {
-            self.machine.typed(&format!(
-                "/usr/bin/python3 /run/find_markers.py {prefix} {folders}"
-            ))
-        };
+        let search = |prefix| kinds_in(self.machine, prefix, folders);
         Wait::up_to(Duration::from_mins(2)).until_contains(KINDS, || search(&self.clear));
-        assert_eq!(search(&self.encrypted).trim(), "", "{folders}");
+        assert_eq!(search(&self.encrypted), "", "{folders}");
     }
 
     /// Decrypts the mailboxes with a reader that follows the documented format.
@@ -61,7 +57,18 @@ impl<'m> Markers<'m> {
     }
 }
 
-fn prepare(machine: &DebianMachine) {
+/// The kinds of mail whose markers with this beginning are in these folders.
+pub(crate) fn kinds_in(machine: &DebianMachine, prefix: &str, folders: &str) -> String {
+    let search = format!("/usr/bin/python3 /run/find_markers.py {prefix} {folders}");
+    machine.typed(&search).trim().to_owned()
+}
+
+pub(crate) fn new_prefix(machine: &DebianMachine) -> String {
+    machine.typed("openssl rand -hex 16").trim().to_owned()
+}
+
+/// Installs the scripts and a key, adds Bob, and turns the trash on.
+pub(crate) fn prepare_markers(machine: &DebianMachine) {
     for (file, text) in [
         ("/run/find_markers.py", include_str!("find_markers.py")),
         ("/run/read_mail.py", include_str!("read_mail.py")),
@@ -86,7 +93,7 @@ fn prepare(machine: &DebianMachine) {
 
 /// Returns the beginning of the markers.
 fn store_each_kind(machine: &DebianMachine) -> String {
-    let prefix = machine.typed("openssl rand -hex 16").trim().to_owned();
+    let prefix = new_prefix(machine);
     let count = || {
         machine
             .typed("cassmail mailbox list ann@clinic.example")

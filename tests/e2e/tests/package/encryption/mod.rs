@@ -4,7 +4,7 @@ mod markers;
 
 use cassmail_testbed::{ManualStep, faketime, manual_section};
 
-pub(crate) use self::markers::Markers;
+pub(crate) use self::markers::{Markers, kinds_in, new_prefix, prepare_markers};
 use crate::machine::{DebianMachine, until_listening};
 use crate::setup::SETUP;
 use crate::user::User;
