@@ -91,14 +91,16 @@ pub(super) fn on_one_node(programs: &Programs) -> Result<Vec<Job>> {
         Step::tests(programs.test(BINARY, "e2e")?, &["transcripts::"])?,
     ];
 
-    // Tests leave their keyspaces behind. Each slows down the creation of the next, and takes heap.
-    let of_program = Step::tests(program, &["--skip", "secured::", "--skip", RESTARTS])?;
     let secured = Step::tests(program, &["secured::"])?;
-    Ok(vec![
-        ONE.job(of_store),
-        ONE.job(vec![of_program]),
-        SECURED.job(vec![secured]),
-    ])
+    Ok(vec![ONE.job(of_store), SECURED.job(vec![secured])])
+}
+
+/// The commands and the sending of the program, on a node of their own: tests leave their keyspaces
+/// behind, and each slows down the creation of the next, and takes heap.
+pub(super) fn with_commands(programs: &Programs) -> Result<Job> {
+    let program = programs.test(BINARY, CLUSTER)?;
+    let filters = &["--skip", "secured::", "--skip", RESTARTS];
+    Ok(ONE.job(vec![Step::tests(program, filters)?]))
 }
 
 /// The store contract with encryption on, on one node.

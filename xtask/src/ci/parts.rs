@@ -121,6 +121,7 @@ impl Part {
             Self::Clusters => Plan::serial([
                 clusters::on_six_nodes(programs)?,
                 clusters::with_encryption(programs)?,
+                clusters::with_commands(programs)?,
             ]),
             Self::Faults => Plan::serial([
                 clusters::with_faults(programs)?,
