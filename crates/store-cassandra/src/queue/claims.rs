@@ -135,7 +135,7 @@ impl Core {
     /// Reads the log of a message; none if it is missing, completed or damaged. If the owner is
     /// unknown, the heartbeats are read again, so that a living owner is not taken for dead. Fails
     /// if a node that has ended in another data center may have written rows that could not be
-    /// read.
+    /// read, or if an unknown owner may live there.
     async fn read_owner(
         &self,
         id: MessageId,
@@ -151,6 +151,8 @@ impl Core {
         if log.as_ref().is_some_and(MessageLog::is_completed) {
             return Ok(None);
         }
+
+        let unavailable = || StoreError::new(ErrorKind::Unavailable(Reason::Engine), CLAIM);
         let membership = &self.membership;
         let is_known = |node| membership.of_others(|others| others.get(node).is_some());
         let is_in_doubt = match log.as_ref().map(|log| log.owner) {
@@ -164,14 +166,37 @@ impl Core {
                 if !is_known(owner) {
                     self.observe_others().await?;
                 }
+                if !is_known(owner) && self.may_live_elsewhere(owner, reach).await {
+                    return Err(unavailable());
+                }
                 self.has_ended(owner) && self.access_to(owner) == Access::Far
             }
         };
         if is_in_doubt && reach == Reach::Here {
-            let kind = ErrorKind::Unavailable(Reason::Engine);
-            return Err(StoreError::new(kind, CLAIM));
+            return Err(unavailable());
         }
         Ok(log)
+    }
+
+    /// Whether a node without a heartbeat here may live in another data center. If it has started
+    /// during a cut, its mail can arrive before its heartbeat.
+    async fn may_live_elsewhere(&self, node: Uuid, reach: Reach) -> bool {
+        if !self.session.has_other_centers() {
+            return false;
+        }
+        if reach == Reach::Everywhere
+            && let Ok(nodes) = self.known_nodes_everywhere(CLAIM).await
+        {
+            return nodes.iter().any(|known| known.id == node);
+        }
+
+        let far_silence = self.queue.far_silence();
+        self.membership.among_others(|own, others| {
+            let mut centers = others.all().map(|last| &last.center);
+            centers.any(|center| {
+                *center != own.center && !others.is_center_silent(center, far_silence)
+            })
+        })
     }
 
     /// Whether this node has to claim a message whose owner has ended. A node that is already
