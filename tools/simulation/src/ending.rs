@@ -392,7 +392,9 @@ fn check_space(world: &mut World, plan: &Plan) -> Verdict {
         })?;
     }
     if plan.has_filing() {
-        let removed = world.call(&server, async |it| filing::remove_account(&it).await)?;
+        let removed = world.call(&server, async |process| {
+            filing::remove_account(&process).await
+        })?;
         removed.map_err(|error| command_failed(&error))?;
     }
     world.pass(MAX_GOSSIP_DELAY)?;

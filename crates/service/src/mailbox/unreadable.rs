@@ -42,7 +42,7 @@ const MAX_REPORTED_ADDRESSES: usize = 3;
 /// Maximum number of mailboxes that a report lists, to see whether their mail is still there.
 const MAX_VERIFIED_MAILBOXES: usize = 32;
 
-/// The same for the folders of one mailbox. Later reports reach the others.
+/// Maximum number of folders of one mailbox that a report lists. Later reports reach the others.
 const MAX_VERIFIED_FOLDERS: usize = 4;
 
 /// The mailboxes with messages that one node cannot read.

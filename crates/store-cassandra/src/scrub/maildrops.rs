@@ -381,7 +381,8 @@ impl Checker<'_> {
     async fn owner_of(&self, bucket: &ScannedBucket) -> StoreResult<BucketOwner> {
         let folder = bucket.folder;
         let lifecycle_at = |level| self.core.lifecycle_of_folder(level, SCRUB, folder);
-        let lives = |lifecycle: Option<Lifecycle>| lifecycle.is_some_and(|it| it < Lifecycle::Gone);
+        let lives =
+            |lifecycle: Option<Lifecycle>| lifecycle.is_some_and(|stage| stage < Lifecycle::Gone);
         if lives(lifecycle_at(ConsistencyProfile::Read).await?) {
             return Ok(BucketOwner::Lives);
         }

@@ -50,7 +50,7 @@ pub(super) async fn restore(client: &Client, args: RestoreArgs) -> Outcome {
     }
 
     let mut folders = BTreeMap::new();
-    for name in with(RestoreOutcomeInfo::Restored).filter_map(|one| one.folder.clone()) {
+    for name in with(RestoreOutcomeInfo::Restored).filter_map(|message| message.folder.clone()) {
         *folders.entry(name).or_default() += 1;
     }
     name_folders(&folders);

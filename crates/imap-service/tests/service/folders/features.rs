@@ -174,7 +174,7 @@ async fn an_administrator_gets_the_inbox_unless_they_name_a_folder() {
     let folders = administration.folders(&bob).await.unwrap();
     let counts = folders
         .iter()
-        .map(|it| (it.name.as_str(), it.usage.messages));
+        .map(|folder| (folder.name.as_str(), folder.usage.messages));
     let with_mail: Vec<_> = counts.filter(|&(_, count)| count > 0).collect();
     assert_eq!(with_mail, [("INBOX", 1), ("Work", 1)]);
 

@@ -98,7 +98,9 @@ impl Administration {
                 break;
             }
             let entries = self.store.list_trash(folder, None, rest).await?;
-            let sizes = entries.iter().map(|one| Usage::of_one(one.message.size));
+            let sizes = entries
+                .iter()
+                .map(|entry| Usage::of_one(entry.message.size));
             sum = sizes.fold(sum, Usage::plus);
         }
         Ok(sum)

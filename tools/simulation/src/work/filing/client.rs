@@ -209,7 +209,9 @@ impl<'a> Client<'a> {
         {
             let data_center = self.server.launch.data_center;
             let period = began_at..=run.now();
-            run.check(|it| it.command_refused(data_center, completion, Excuse::Deferral, period));
+            run.check(|checker| {
+                checker.command_refused(data_center, completion, Excuse::Deferral, period)
+            });
         }
         Err(Refused)
     }
