@@ -6,17 +6,22 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use bytes::Bytes;
-use cassmail_mail::{AccountId, Delivery, IdMinter, MaildropEntry, MessageId, Owner, UnixTime};
+use cassmail_mail::{
+    AccountId, Delivery, IdMinter, MaildropEntry, MessageId, NodeId, Owner, UnixTime,
+};
 use cassmail_store::directory::{AccountState, Change, Credentials, Profile};
 use cassmail_store::{BodyReader, ErrorKind, NewAccount, Reason, Store, StoreError, StoreResult};
 
 use crate::back_end::{AnySubject, BackEnd, Step};
 use crate::samples::{STORE_TIMEOUT, address, delivery, owner};
 
+const MINTED_AT: UnixTime = UnixTime::from_micros(1_700_000_000_000_000);
+
 /// A fresh store and a source of ids, for one test.
 pub struct Fixture {
     subject: Box<dyn AnySubject>,
     minter: IdMinter,
+    foreign_minter: IdMinter,
     pub(crate) has_queue: bool,
 }
 
@@ -40,11 +45,18 @@ fn block_on(test: Step<'static, ()>) {
     runtime.block_on(test);
 }
 
+/// A node that differs from this one, and is as random.
+fn another_node(node: NodeId) -> NodeId {
+    let (_, bits) = IdMinter::new(node).mint(MINTED_AT).to_uuid().as_u64_pair();
+    NodeId::from_random(!bits)
+}
+
 impl Fixture {
     async fn fresh(back_end: BackEnd) -> Self {
         let subject = (back_end.fresh)().await;
         Self {
             minter: IdMinter::new(subject.minted_by()),
+            foreign_minter: IdMinter::new(another_node(subject.minted_by())),
             subject,
             has_queue: back_end.has_queue,
         }
@@ -80,8 +92,12 @@ impl Fixture {
 
     /// Returns a new message id, greater than all earlier ones of this fixture.
     pub(crate) fn mint(&self) -> MessageId {
-        self.minter
-            .mint(UnixTime::from_micros(1_700_000_000_000_000))
+        self.minter.mint(MINTED_AT)
+    }
+
+    /// Returns a new message id that the store cannot know to be unused, like that of a report.
+    pub(crate) fn mint_foreign(&self) -> MessageId {
+        self.foreign_minter.mint(MINTED_AT)
     }
 
     /// Creates the account `name` at example.org.

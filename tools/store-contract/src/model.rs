@@ -190,6 +190,8 @@ struct History {
     fixture: Fixture,
     model: MemoryStore,
     sent: Vec<SentMessage>,
+    /// The messages that an owner has tried to remove.
+    removed: Vec<MessageId>,
 }
 
 /// A message that was acknowledged.
@@ -224,6 +226,7 @@ impl History {
             fixture,
             model: MemoryStore::new(),
             sent: Vec::new(),
+            removed: Vec::new(),
         }
     }
 
@@ -349,7 +352,7 @@ impl History {
 /// Resolves steps to operations.
 impl History {
     /// None if the step is impossible at this point.
-    async fn verb(&self, step: HistoryStep) -> Option<Verb> {
+    async fn verb(&mut self, step: HistoryStep) -> Option<Verb> {
         Some(match step {
             HistoryStep::CreateAccount { who, password } => {
                 Verb::CreateAccount(new_account(&name(who), PASSWORDS[password]))
@@ -385,7 +388,12 @@ impl History {
                 parts,
             } => {
                 let owners = self.owners(to, named).await;
-                let (id, body) = (self.fixture.mint(), self.body(body));
+                let id = if is_foreign(self.sent.len()) {
+                    self.fixture.mint_foreign()
+                } else {
+                    self.fixture.mint()
+                };
+                let body = self.body(body);
                 let parts = if self.fixture.has_queue {
                     PARTS[parts]
                 } else {
@@ -403,7 +411,9 @@ impl History {
                 let listed = self.model.list(account.inbox()).await.expect("a model");
                 let chosen = listed.iter().enumerate();
                 let chosen = chosen.filter(|(at, _)| which >> (at % 32) & 1 == 1);
-                Verb::Remove(account, chosen.map(|(_, entry)| entry.id).collect())
+                let ids: Vec<_> = chosen.map(|(_, entry)| entry.id).collect();
+                self.removed.extend(&ids);
+                Verb::Remove(account, ids)
             }
             HistoryStep::DropWriter { body } => {
                 Verb::DropWriter(self.fixture.mint(), self.body(body))
@@ -471,17 +481,23 @@ impl History {
         owners
     }
 
-    /// Delivers a message again, or another one with the same id; only while the message exists.
+    /// Delivers a message again, or another one with the same id; only while the message exists,
+    /// and with an id of the store's own process only while no owner has removed it.
     async fn repeat(&self, which: Index, same: bool) -> Option<Verb> {
         if self.sent.is_empty() {
             return None;
         }
-        let sent = which.get(&self.sent);
+        let number = which.index(self.sent.len());
+        let sent = &self.sent[number];
         let mut is_there = self.model.open_queued(sent.id).await.is_ok();
         for account in self.accounts().await {
             let listed = self.model.list(account.inbox()).await.expect("a model");
             is_there |= listed.iter().any(|entry| entry.id == sent.id);
         }
+        if !is_foreign(number) && self.removed.contains(&sent.id) {
+            return None;
+        }
+
         let body = if same {
             sent.body.clone()
         } else {
@@ -510,6 +526,11 @@ impl History {
         }
         accounts
     }
+}
+
+/// Whether the message with this number gets its id from [`Fixture::mint_foreign`].
+fn is_foreign(number: usize) -> bool {
+    !number.is_multiple_of(3)
 }
 
 const PASSWORDS: [&str; 2] = ["first", "second"];

@@ -69,20 +69,31 @@ pub async fn a_commit_of_another_body_is_a_conflict(fixture: Fixture) {
     assert_eq!(fixture.ids(alice).await.len(), 3);
 }
 
-/// MessageWriter::commit, Retry: it is not listed again for owners who removed it.
+/// MessageWriter::commit, Retry: it is not listed again for owners who removed it, even with so
+/// much other mail that the store puts new mail elsewhere.
 pub async fn a_repeated_commit_does_not_restore_a_removed_message(mut fixture: Fixture) {
+    const OTHER_MESSAGES: usize = 64;
     let alice = fixture.account("alice").await;
     let bob = fixture.account("bob").await;
     let owners = vec![owner(alice), owner(bob)];
-    let id = fixture.deliver_to(owners.clone(), hello()).await;
-    fixture.remove(alice, &[id]).await;
-    let again = submit(&*fixture.store(), id, &[hello()], owners).await;
-    assert_eq!(again.unwrap(), id);
+    let id = fixture.mint_foreign();
+    let first = submit(&*fixture.store(), id, &[hello()], owners.clone()).await;
+    assert_eq!(first.unwrap(), id);
+
+    let mut removed = vec![id];
+    for _ in 0..OTHER_MESSAGES {
+        removed.push(fixture.deliver(alice, hello()).await);
+    }
+    fixture.remove(alice, &removed).await;
+
     for _ in 0..2 {
+        let again = submit(&*fixture.store(), id, &[hello()], owners.clone()).await;
+        assert_eq!(again.unwrap(), id);
         assert!(fixture.list(alice).await.is_empty());
         assert_eq!(fixture.ids(bob).await, [id]);
         fixture.reopen().await;
     }
+    assert!(fixture.list(alice).await.is_empty());
 }
 
 /// MessageWriter::commit, Retry: also after a restart.

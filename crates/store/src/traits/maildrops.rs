@@ -112,7 +112,8 @@ pub trait MessageWriter: Send {
     /// that was unreachable or too slow only after it has caught up.
     /// *Retry*: while a message with the same id exists, the same body completes it and is answered
     /// with a receipt (it is not listed again for owners who removed it, nor sent again), and
-    /// another body is `Conflict`. Repeat a newly minted id only at once.
+    /// another body is `Conflict`. Repeat an id that this process has minted only at once, before
+    /// an owner can remove the message: a store may take the removal for an interrupted commit.
     /// *Crash*: before the receipt, each owner has it whole or not at all; if it is queued, all
     /// owners get it. *Errors*: `Missing` when it has no owner that exists and no other recipient,
     /// for example since the last owner was removed meanwhile; `Unavailable(Full)`;
