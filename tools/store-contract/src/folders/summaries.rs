@@ -47,6 +47,7 @@ fn cache(store: &dyn Store) -> &dyn SummaryCache {
 
 /// SummaryCache::summaries; BodyReader::key.
 pub async fn only_the_cached_summaries_that_are_asked_for_are_returned(fixture: Fixture) {
+    const MAX_READS: usize = 100;
     let alice = fixture.account("alice").await;
     let mut ids = fixture.deliver_many(alice, 120).await;
     ids.push(fixture.deliver(alice, noise(300_000, 1)).await);
@@ -64,7 +65,18 @@ pub async fn only_the_cached_summaries_that_are_asked_for_are_returned(fixture: 
     let expected = cached
         .into_iter()
         .map(|summary| (summary.id, summary.bytes));
-    assert!(fixture.summaries(alice, &ids).await == expected.collect());
+    let expected: BTreeMap<_, _> = expected.collect();
+
+    // A read may ask a replica that a write has not reached yet.
+    for _ in 0..MAX_READS {
+        let found = fixture.summaries(alice, &ids).await;
+        let is_right = |(id, bytes)| expected.get(id) == Some(bytes);
+        assert!(found.iter().all(is_right));
+        if found.len() == expected.len() {
+            return;
+        }
+    }
+    panic!("summaries are still missing after {MAX_READS} reads");
 }
 
 /// NewSummary::rank.
