@@ -103,7 +103,7 @@ fn continues_work(question: &Question) -> bool {
 /// do not pay for their size.
 async fn answer_for_user(user: &mut UserSession, question: Question) -> Answer {
     match question {
-        Question::Folders => Answer::Names(Box::pin(user.mailbox().folder_names()).await),
+        Question::Folders => Answer::Folders(Box::pin(user.mailbox().shown_folders()).await),
         Question::Subscriptions => Answer::Names(Box::pin(user.mailbox().subscriptions()).await),
         Question::ChangeFolders(change) => {
             Answer::Outcome(Box::pin(user.mailbox().change_folders(change)).await)

@@ -6,7 +6,7 @@ use crate::job::Context;
 use crate::options::TlsOffer;
 
 /// What is announced in every state: some clients never ask again after their login.
-const EXTENSIONS: [&str; 13] = [
+const EXTENSIONS: [&str; 16] = [
     "IMAP4rev1",
     "LITERAL+",      // RFC 7888
     "SASL-IR",       // RFC 4959
@@ -20,6 +20,9 @@ const EXTENSIONS: [&str; 13] = [
     "LIST-EXTENDED", // RFC 5258
     "SPECIAL-USE",   // RFC 6154
     "QUOTA",         // RFC 2087
+    "ESEARCH",       // RFC 4731
+    "LIST-STATUS",   // RFC 5819
+    "SORT",          // RFC 5256
 ];
 
 /// The word `CAPABILITY` and what the session offers now.

@@ -23,6 +23,8 @@ pub(crate) struct Context<'a> {
     pub(crate) channel: Channel<'a>,
     pub(crate) output: Output<'a>,
     pub(crate) state: &'a mut State,
+    /// The tag of the command.
+    pub(crate) tag: &'a str,
     pub(crate) now: Moment,
     /// Whether the server ends the session at the next [`Next::Pause`].
     pub(crate) is_ending: bool,

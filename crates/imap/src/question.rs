@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cassmail_headers::mime::{EncodedSummary, SearchFindings, SearchTerms};
 use cassmail_mail::{
     Attributes, FlagChange, FolderMessage, FolderName, FolderNameError, FolderView, Removed,
-    Stored, Uid, UidValidity,
+    StandardFolder, Stored, Uid, UidValidity,
 };
 pub use cassmail_wire::sasl::LoginRefusal;
 use cassmail_wire::sasl::scram::ScramStart;
@@ -27,7 +27,7 @@ pub enum Question {
     LogIn(LoginAttempt),
     /// May the user who has logged in use their mailbox now? Answer: [`Answer::Admitted`].
     Admit,
-    /// Which folders are there? Answer: [`Answer::Names`].
+    /// Which folders are there? Answer: [`Answer::Folders`].
     Folders,
     /// To which names has the user subscribed? Answer: [`Answer::Names`].
     Subscriptions,
@@ -103,7 +103,9 @@ pub enum Answer {
     /// To any question between two responses, which was not carried out: the login is no longer
     /// valid. The session ends.
     Revoked,
-    /// To [`Question::Folders`] and [`Question::Subscriptions`].
+    /// To [`Question::Folders`]: the name of each, and its special use.
+    Folders(Result<BTreeMap<FolderName, Option<StandardFolder>>, Refusal>),
+    /// To [`Question::Subscriptions`].
     Names(Result<BTreeSet<FolderName>, Refusal>),
     /// To the questions that have no result, and can be refused.
     Outcome(Result<(), Refusal>),

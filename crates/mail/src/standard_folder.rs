@@ -32,11 +32,72 @@ impl StandardFolder {
     /// The lowest serial number of any other folder.
     pub const FIRST_OTHER_SERIAL: u32 = 6;
 
-    /// The standard folder with this name, if there is one.
-    pub fn named(name: &FolderName) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|folder| folder.as_str() == name.as_str())
+    /// The use for which mail programs create a folder with this name, in any case.
+    pub fn for_name(name: &FolderName) -> Option<Self> {
+        let name = name.as_str().to_lowercase();
+        let has_name = |folder: &Self| folder.usual_names().contains(&name.as_str());
+        Self::ALL.into_iter().find(has_name)
+    }
+
+    /// In small letters. Imported folders are stored with these names, so none may be removed.
+    fn usual_names(self) -> &'static [&'static str] {
+        match self {
+            Self::Sent => &[
+                "sent",
+                "sent items",
+                "sent mail",
+                "sent messages",
+                "gesendet",
+                "gesendete elemente",
+                "gesendete objekte",
+                "envoy\u{e9}s",
+                "\u{e9}l\u{e9}ments envoy\u{e9}s",
+                "enviados",
+                "elementos enviados",
+                "itens enviados",
+                "posta inviata",
+                "verzonden",
+                "verzonden items",
+            ],
+            Self::Drafts => &[
+                "drafts",
+                "entw\u{fc}rfe",
+                "brouillons",
+                "borradores",
+                "rascunhos",
+                "bozze",
+                "concepten",
+            ],
+            Self::Trash => &[
+                "trash",
+                "deleted items",
+                "deleted messages",
+                "papierkorb",
+                "gel\u{f6}schte elemente",
+                "gel\u{f6}schte objekte",
+                "corbeille",
+                "\u{e9}l\u{e9}ments supprim\u{e9}s",
+                "papelera",
+                "elementos eliminados",
+                "lixeira",
+                "cestino",
+                "posta eliminata",
+                "prullenbak",
+                "verwijderde items",
+            ],
+            Self::Junk => &[
+                "junk",
+                "junk e-mail",
+                "junk email",
+                "junk-e-mail",
+                "spam",
+                "courrier ind\u{e9}sirable",
+                "correo no deseado",
+                "posta indesiderata",
+                "ongewenste e-mail",
+            ],
+            Self::Archive => &["archive", "archives", "archiv", "archivio", "archief"],
+        }
     }
 
     /// The name, which is also that of its attribute in LIST.
@@ -50,7 +111,7 @@ impl StandardFolder {
         }
     }
 
-    /// The name of the folder.
+    /// The name of the folder, unless an import has given it another one.
     pub fn name(self) -> FolderName {
         FolderName::of_valid(self.as_str())
     }

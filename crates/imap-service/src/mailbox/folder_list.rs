@@ -40,7 +40,8 @@ impl Mailbox {
     async fn find_stored(&self, name: &FolderName) -> StoreResult<Option<FolderKey>> {
         let account = self.account_id();
         if let Some((key, entry)) = self.cached_entry(name) {
-            let is_permanent = StandardFolder::named(name).is_some();
+            let is_permanent =
+                StandardFolder::for_name(name).is_some_and(|folder| folder.key(account) == key);
             if is_permanent || folder_entry(self.store(), account, key).await? == Some(entry) {
                 return Ok(Some(key));
             }
@@ -107,11 +108,14 @@ impl Mailbox {
         })
     }
 
-    /// The names of all folders.
-    pub(crate) async fn folder_names(&self) -> Result<BTreeSet<FolderName>, Refusal> {
+    /// The names of all folders, with their special uses.
+    pub(crate) async fn shown_folders(
+        &self,
+    ) -> Result<BTreeMap<FolderName, Option<StandardFolder>>, Refusal> {
         let list = self.current_list().await;
         let list = list.map_err(|error| before_change(self.refusal(&error)))?;
-        Ok(list.shown().keys().cloned().collect())
+        let with_use = |name: &FolderName| (name.clone(), list.special_use(name));
+        Ok(list.shown().keys().map(with_use).collect())
     }
 
     /// The list, in which deleted folders are back if they have got mail since.

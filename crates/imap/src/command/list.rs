@@ -1,7 +1,7 @@
 //! The arguments of LIST and LSUB (RFC 3501 6.3.8, RFC 5258 3, RFC 6154 2).
 
-use super::CommandError;
 use super::parser::{Parsed, Parser, is_astring_char};
+use super::{CommandError, StatusItem};
 
 /// Which folders are listed, and what is said of them.
 #[derive(Debug, Default)]
@@ -20,6 +20,8 @@ pub(crate) struct ListRequest {
     pub(crate) is_extended: bool,
     /// Whether subscribed folders get the attribute `\Subscribed`.
     pub(crate) returns_subscribed: bool,
+    /// What a STATUS response says after each folder; empty for none (RFC 5819 2).
+    pub(crate) status_items: Vec<StatusItem>,
 }
 
 impl Parser<'_> {
@@ -90,15 +92,17 @@ impl Parser<'_> {
 
     /// RFC 5258 3.2.
     fn return_options(&mut self, request: &mut ListRequest) -> Parsed<()> {
-        const OPTION: &str = "SUBSCRIBED, CHILDREN or SPECIAL-USE";
-        for option in self.list(|parser| parser.word(OPTION))? {
-            match option.as_str() {
+        const OPTION: &str = "SUBSCRIBED, CHILDREN, SPECIAL-USE or STATUS";
+        self.list(|parser| {
+            match parser.word(OPTION)?.as_str() {
                 "SUBSCRIBED" => request.returns_subscribed = true,
+                "STATUS" => request.status_items = parser.status_items()?,
                 // These attributes are always sent.
                 "CHILDREN" | "SPECIAL-USE" => {}
                 _ => return Err(CommandError::Expected(OPTION)),
             }
-        }
+            Ok(())
+        })?;
         Ok(())
     }
 }

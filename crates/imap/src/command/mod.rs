@@ -6,6 +6,7 @@ mod list;
 mod parser;
 mod search;
 mod sequence_set;
+mod sort;
 
 use cassmail_mail::{
     Attributes, FlagChange, FlagError, Flags, FolderName, FolderNameError, Secret,
@@ -16,8 +17,9 @@ pub(crate) use self::date::{MONTHS, utc};
 pub(crate) use self::fetch::{FetchItem, FetchItems, Section, SectionFetch, SectionKind};
 pub(crate) use self::list::ListRequest;
 use self::parser::{Parsed, Parser};
-pub(crate) use self::search::{Comparison, SearchKey, SearchRequest};
+pub(crate) use self::search::{Comparison, ResultForm, ResultOptions, SearchKey, SearchRequest};
 pub(crate) use self::sequence_set::{Numbering, SequenceSet};
+pub(crate) use self::sort::{SortCriterion, SortKey};
 use crate::question::Upload;
 
 /// A command without its tag.
@@ -76,6 +78,7 @@ pub(crate) enum SelectedCommand {
     Unselect,
     /// With a set, it is UID EXPUNGE.
     Expunge(Option<SequenceSet>),
+    /// SEARCH or SORT.
     Search(SearchRequest),
     Fetch(SequenceSet, FetchItems),
     Store(SequenceSet, FlagChange, Echo),
@@ -240,6 +243,7 @@ impl Parser<'_> {
         Ok(match verb {
             "EXPUNGE" => SelectedCommand::Expunge(Some(set(self)?)),
             "SEARCH" => SelectedCommand::Search(self.search_request(numbering)?),
+            "SORT" => SelectedCommand::Search(self.sort_request(numbering)?),
             "FETCH" => SelectedCommand::Fetch(set(self)?, self.space()?.fetch_items()?),
             "STORE" => {
                 let set = set(self)?;
@@ -291,9 +295,12 @@ impl Parser<'_> {
     }
 
     fn status(&mut self) -> Parsed<AccountCommand> {
-        const ITEM: &str = "an item of STATUS";
-        let folder = self.folder()?;
+        Ok(AccountCommand::Status(self.folder()?, self.status_items()?))
+    }
 
+    /// A space, and at least one item in parentheses.
+    fn status_items(&mut self) -> Parsed<Vec<StatusItem>> {
+        const ITEM: &str = "an item of STATUS";
         let mut items = Vec::new();
         self.space()?.list(|parser| {
             let name = parser.word(ITEM)?;
@@ -307,7 +314,7 @@ impl Parser<'_> {
         if items.is_empty() {
             return Err(CommandError::Expected(ITEM));
         }
-        Ok(AccountCommand::Status(folder, items))
+        Ok(items)
     }
 
     fn append(&mut self) -> Parsed<AccountCommand> {

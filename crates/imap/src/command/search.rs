@@ -1,4 +1,4 @@
-//! The keys of SEARCH (RFC 3501 6.4.4).
+//! The keys of SEARCH (RFC 3501 6.4.4), and its options for the result (RFC 4731 3.1).
 
 use cassmail_headers::mime::{SearchScope, SearchTerm};
 use cassmail_mail::SystemFlag;
@@ -7,6 +7,7 @@ use jiff::civil::Date;
 use super::CommandError;
 use super::parser::{Parsed, Parser};
 use super::sequence_set::{Numbering, SequenceSet};
+use super::sort::SortCriterion;
 
 /// Maximum depth of NOT, OR and parentheses. Clients write a list of a hundred alternatives as a
 /// chain of ORs, some with parentheses around each.
@@ -21,11 +22,12 @@ const MAX_TERMS: usize = 250;
 /// Maximum size of all strings in bytes.
 const MAX_TERMS_SIZE: usize = 64 * 1024;
 
-/// The arguments of SEARCH.
+/// The arguments of SEARCH or SORT.
 #[derive(Debug)]
 pub(crate) struct SearchRequest {
     /// What the numbers of the result mean.
     pub(crate) numbering: Numbering,
+    pub(crate) form: ResultForm,
     pub(crate) key: SearchKey,
     /// The number of keys of which it consists.
     pub(crate) key_count: usize,
@@ -33,6 +35,27 @@ pub(crate) struct SearchRequest {
     pub(crate) sets: Vec<SequenceSet>,
     /// The strings that [`SearchKey::Term`] refers to.
     pub(crate) terms: Vec<SearchTerm>,
+}
+
+/// How the messages that match are reported.
+#[derive(Debug)]
+pub(crate) enum ResultForm {
+    /// All numbers, in ascending order.
+    List,
+    /// An ESEARCH response.
+    Extended(ResultOptions),
+    /// All numbers, in the order of these criteria.
+    Sorted(Vec<SortCriterion>),
+}
+
+/// What an ESEARCH response says of the numbers.
+#[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "options of a command")]
+pub(crate) struct ResultOptions {
+    pub(crate) min: bool,
+    pub(crate) max: bool,
+    pub(crate) count: bool,
+    pub(crate) all: bool,
 }
 
 /// A condition for a message.
@@ -74,14 +97,49 @@ struct KeyReader<'p, 'a> {
 
 impl Parser<'_> {
     pub(super) fn search_request(&mut self, numbering: Numbering) -> Parsed<SearchRequest> {
-        if self.space()?.skip_word("CHARSET") {
-            let charset = self.space()?.astring()?.to_ascii_uppercase();
-            if !matches!(charset.as_slice(), b"UTF-8" | b"US-ASCII") {
-                return Err(CommandError::Charset);
-            }
+        let mut form = ResultForm::List;
+        if self.space()?.skip_word("RETURN") {
+            form = ResultForm::Extended(self.space()?.result_options()?);
             self.space()?;
         }
+        if self.skip_word("CHARSET") {
+            self.space()?.charset()?.space()?;
+        }
+        self.search_keys(numbering, form)
+    }
 
+    fn result_options(&mut self) -> Parsed<ResultOptions> {
+        const OPTION: &str = "MIN, MAX, COUNT or ALL";
+        let names = self.list(|parser| parser.word(OPTION))?;
+        let mut options = ResultOptions {
+            all: names.is_empty(),
+            ..ResultOptions::default()
+        };
+        for name in names {
+            match name.as_str() {
+                "MIN" => options.min = true,
+                "MAX" => options.max = true,
+                "COUNT" => options.count = true,
+                "ALL" => options.all = true,
+                _ => return Err(CommandError::Expected(OPTION)),
+            }
+        }
+        Ok(options)
+    }
+
+    pub(super) fn charset(&mut self) -> Parsed<&mut Self> {
+        match self.astring()?.to_ascii_uppercase().as_slice() {
+            b"UTF-8" | b"US-ASCII" => Ok(self),
+            _ => Err(CommandError::Charset),
+        }
+    }
+
+    /// Reads the keys, with which a command ends.
+    pub(super) fn search_keys(
+        &mut self,
+        numbering: Numbering,
+        form: ResultForm,
+    ) -> Parsed<SearchRequest> {
         let mut reader = KeyReader {
             parser: self,
             sets: Vec::new(),
@@ -91,6 +149,7 @@ impl Parser<'_> {
         };
         Ok(SearchRequest {
             numbering,
+            form,
             key: reader.conjunction(0)?,
             key_count: reader.keys,
             sets: reader.sets,

@@ -314,6 +314,7 @@ impl Session {
             options: &self.options,
             channel: self.tls.as_ref().map_or(Channel::Clear, Channel::Tls),
             state: &mut self.state,
+            tag: self.command.tag.as_deref().unwrap_or_default(),
             now: self.now,
             is_ending: matches!(self.leaving, Some(Leaving::Stop(_))),
         }

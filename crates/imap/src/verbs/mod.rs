@@ -8,7 +8,7 @@
 //! | | LIST, LSUB | `list/` |
 //! | | NAMESPACE, CREATE, DELETE, RENAME, SUBSCRIBE, UNSUBSCRIBE | `folders.rs` |
 //! | | APPEND; IDLE; the commands of QUOTA | `append.rs`; `idle.rs`; `quota.rs` |
-//! | selected | FETCH; SEARCH; STORE | `fetch/`; `search.rs`; `store.rs` |
+//! | selected | FETCH; SEARCH, SORT; STORE | `fetch/`; `search/`; `store.rs` |
 //! | | EXPUNGE, CLOSE; COPY, MOVE; CHECK, UNSELECT | `expunge.rs`; `copy.rs`; here |
 //!
 //! A command on messages begins with a refresh of its folder, and ends with the announcement of

@@ -35,32 +35,40 @@ pub(super) fn unselect(completion: Completion, context: &mut Context<'_>) -> Nex
     ask!(Question::Unselect, |Answer::Done, _| Next::Done(completion))
 }
 
-/// RFC 3501 7.2.4.
 pub(super) fn status(name: FolderName, items: Vec<StatusItem>) -> Next {
     ask_for_view(Question::Status(name.clone()), move |view, context| {
-        let messages = view.messages();
-        let value = |item| match item {
-            StatusItem::Messages => messages.len() as u64,
-            StatusItem::Recent => 0,
-            StatusItem::UidNext => view.uid_next().get().into(),
-            StatusItem::UidValidity => view.validity().0.get().into(),
-            StatusItem::Unseen => {
-                messages.iter().filter(|message| is_unseen(message)).count() as u64
-            }
-            StatusItem::AppendLimit => context.options.max_message_size,
-        };
-        let with_value = |&item: &StatusItem| format!("{} {}", item.name(), value(item));
-        let values = items.iter().map(with_value).collect::<Vec<_>>().join(" ");
-
-        context
-            .output
-            .text("* STATUS ")
-            .folder_name(&name)
-            .line(format_args!(" ({values})"));
+        write_status(&name, &items, view, context);
 
         // RFC 3501 5.2: a change of the selected folder is announced once it has been seen.
         messages::end_in_any_state(Completion::ok("status sent"), context)
     })
+}
+
+/// RFC 3501 7.2.4.
+pub(super) fn write_status(
+    name: &FolderName,
+    items: &[StatusItem],
+    view: &FolderView,
+    context: &mut Context<'_>,
+) {
+    let messages = view.messages();
+    let value = |item| match item {
+        StatusItem::Messages => messages.len() as u64,
+        StatusItem::Recent => 0,
+        StatusItem::UidNext => view.uid_next().get().into(),
+        StatusItem::UidValidity => view.validity().0.get().into(),
+        StatusItem::Unseen => messages.iter().filter(|message| is_unseen(message)).count() as u64,
+        // RFC 7889 3.2 in a LIST.
+        StatusItem::AppendLimit => context.options.max_message_size,
+    };
+    let with_value = |&item: &StatusItem| format!("{} {}", item.name(), value(item));
+    let values = items.iter().map(with_value).collect::<Vec<_>>().join(" ");
+
+    context
+        .output
+        .text("* STATUS ")
+        .folder_name(name)
+        .line(format_args!(" ({values})"));
 }
 
 fn forget_selection(context: &mut Context<'_>) {

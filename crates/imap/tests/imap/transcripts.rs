@@ -230,7 +230,8 @@ fn refusal(word: &str, question: &Question) -> Option<Answer> {
         Question::BeginUpload(..) => Answer::UploadBegun(Err(other?)),
         Question::CommitUpload => Answer::Appended(Err(other?)),
         Question::Quota => Answer::Quota(Err(other?)),
-        Question::Folders | Question::Subscriptions => Answer::Names(Err(other?)),
+        Question::Folders => Answer::Folders(Err(other?)),
+        Question::Subscriptions => Answer::Names(Err(other?)),
         Question::ChangeFolders(_) | Question::BeginDeletion(_) | Question::OpenTarget(_) => {
             Answer::Outcome(Err(other?))
         }

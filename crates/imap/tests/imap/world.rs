@@ -14,7 +14,7 @@ use cassmail_imap::{
 };
 use cassmail_mail::{
     Attributes, FlagChange, FolderMessage, FolderName, FolderView, MaildropEntry, MessageId,
-    Removed, Stored, SystemFlag, Uid, UidValidity, UnixTime,
+    Removed, StandardFolder, Stored, SystemFlag, Uid, UidValidity, UnixTime,
 };
 use cassmail_transcript::Accounts;
 
@@ -105,7 +105,10 @@ impl World {
             }
             Question::Admit => Answer::Admitted(Ok(())),
 
-            Question::Folders => Answer::Names(Ok(self.folders.clone())),
+            Question::Folders => {
+                let with_use = |name: &FolderName| (name.clone(), StandardFolder::for_name(name));
+                Answer::Folders(Ok(self.folders.iter().map(with_use).collect()))
+            }
             Question::Subscriptions => Answer::Names(Ok(self.subscriptions.clone())),
             Question::ChangeFolders(change) => Answer::Outcome(self.change_names(change)),
             Question::BeginDeletion(name) => {

@@ -122,6 +122,15 @@ impl FolderList {
         &self.shown
     }
 
+    /// The special use of the folder that is shown with this name.
+    pub fn special_use(&self, name: &FolderName) -> Option<StandardFolder> {
+        let is_shown = |folder: &StandardFolder| {
+            let key = folder.key(self.account);
+            self.shown.get(name) == Some(&key)
+        };
+        StandardFolder::for_name(name).filter(is_shown)
+    }
+
     /// The folder that is shown with this name, and all deleted ones that had it.
     pub fn find_all(&self, name: &FolderName) -> Vec<FolderKey> {
         let had_name = |entry: &FolderEntry| entry.deleted_at.is_some() && entry.name == *name;
@@ -197,7 +206,13 @@ fn shown_names(
     account: AccountId,
     entries: &BTreeMap<FolderKey, FolderEntry>,
 ) -> BTreeMap<FolderName, FolderKey> {
-    let standard = StandardFolder::ALL.map(|folder| (folder.name(), folder.key(account)));
+    let standard = StandardFolder::ALL.map(|folder| {
+        let key = folder.key(account);
+        // The entry may have been damaged, and recovered under a name that says nothing.
+        let stored = entries.get(&key).map(|entry| entry.name.clone());
+        let imported = stored.filter(|name| StandardFolder::for_name(name) == Some(folder));
+        (imported.unwrap_or_else(|| folder.name()), key)
+    });
     let is_standard = |folder| standard.iter().any(|&(_, key)| key == folder);
     let mut shown = BTreeMap::from(standard.clone());
     shown.insert(FolderName::inbox(), account.inbox());
@@ -322,6 +337,28 @@ pub(super) mod tests {
         let names = ["INBOX", "a (3)", "a (4)", "a (2)", "a", "a", "Sent (2)"];
         assert_eq!(names_by_age(&list), names);
         assert_eq!(list.shown().len(), 6 + 5);
+    }
+
+    #[test]
+    fn a_standard_folder_keeps_its_use_under_an_imported_name() {
+        let list = list_of(&["Sent", "Spam"]);
+        let mut entries = list.entries.clone();
+        let key = |folder: StandardFolder| folder.key(list.account);
+        entries.insert(
+            key(StandardFolder::Sent),
+            FolderEntry::named(name("Gesendet")),
+        );
+        entries.insert(key(StandardFolder::Trash), FolderEntry::recovered());
+        let list = FolderList::new(list.account, entries);
+
+        let uses = ["Gesendet", "Sent", "Spam", "Trash"].map(|text| list.special_use(&name(text)));
+        let expected = [
+            Some(StandardFolder::Sent),
+            None,
+            None,
+            Some(StandardFolder::Trash),
+        ];
+        assert_eq!(uses, expected);
     }
 
     #[test]

@@ -84,7 +84,7 @@ impl FolderList {
 
     /// The folder that a DELETE of this name empties. The folders below it stay.
     pub fn plan_deletion(&self, name: &FolderName) -> Result<FolderKey, FolderListError> {
-        check_not_permanent(name)?;
+        self.check_not_permanent(name)?;
         match self.shown.get(name) {
             Some(&folder) => Ok(folder),
             None if self.has_name_within(name) => Err(FolderListError::OnlyLevel),
@@ -98,7 +98,7 @@ impl FolderList {
         from: &FolderName,
         to: &FolderName,
     ) -> Result<Renaming, FolderListError> {
-        check_not_permanent(from)?;
+        self.check_not_permanent(from)?;
         if !self.has_name_within(from) {
             return Err(FolderListError::Missing);
         }
@@ -154,6 +154,13 @@ impl FolderList {
             .filter(move |&folder| !is_needed(folder))
     }
 
+    fn check_not_permanent(&self, name: &FolderName) -> Result<(), FolderListError> {
+        if name.is_inbox() || self.special_use(name).is_some() {
+            return Err(FolderListError::Permanent);
+        }
+        Ok(())
+    }
+
     fn newest(&self) -> Option<FolderKey> {
         self.entries.last_key_value().map(|(&folder, _)| folder)
     }
@@ -170,13 +177,6 @@ impl FolderList {
         let is_shared = |folder: &FolderKey| holders.get(&folder.validity_offset()) > Some(&1);
         folders.filter(is_shared).collect()
     }
-}
-
-fn check_not_permanent(name: &FolderName) -> Result<(), FolderListError> {
-    if name.is_inbox() || StandardFolder::named(name).is_some() {
-        return Err(FolderListError::Permanent);
-    }
-    Ok(())
 }
 
 fn check_count<'a>(names: impl Iterator<Item = &'a FolderName>) -> Result<(), FolderListError> {

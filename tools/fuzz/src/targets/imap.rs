@@ -96,11 +96,14 @@ const FOLDER: [&[u8]; 4] = [
 ];
 
 /// Each of these asks something about every message.
-const READING_COMMANDS: [&[u8]; 5] = [
+const READING_COMMANDS: [&[u8]; 8] = [
     b"a FETCH 1:* (ENVELOPE BODY BODYSTRUCTURE INTERNALDATE RFC822.SIZE)\r\n",
     b"b UID FETCH 1:* (BODY[] BODY[HEADER] BODY[TEXT]<2.40> BODY[1] BODY[1.MIME])\r\n",
     b"c FETCH 1:* (BODY[2.HEADER] BODY[2.TEXT] BODY[1.1] BODY[2.1.MIME] BODY[1.2.1]<1.1>)\r\n",
     b"d FETCH 1:* (BODY[HEADER.FIELDS (To Subject)] BODY[2.HEADER.FIELDS.NOT (To)]<3.30>)\r\n",
+    b"e UID SORT (REVERSE DATE SUBJECT FROM SIZE) UTF-8 UNSEEN\r\n",
+    b"e UID SEARCH RETURN (MIN MAX COUNT ALL) UNDELETED\r\n",
+    b"e LIST \"\" * RETURN (SUBSCRIBED STATUS (MESSAGES UNSEEN))\r\n",
     b"e SEARCH OR OR TEXT the FROM ann NOT SENTSINCE 1-Feb-2020\r\n",
 ];
 

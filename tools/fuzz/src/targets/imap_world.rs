@@ -11,8 +11,8 @@ use cassmail_imap::{
     QuotaResource, QuotaState, ReadRefusal, Refusal, Session, TlsOffer, UidPair, Upload,
 };
 use cassmail_mail::{
-    Attributes, FlagChange, Flags, FolderMessage, FolderName, Random, Removed, Stored, SystemFlag,
-    Uid,
+    Attributes, FlagChange, Flags, FolderMessage, FolderName, Random, Removed, StandardFolder,
+    Stored, SystemFlag, Uid,
 };
 use cassmail_transcript::Accounts;
 use cassmail_wire::sasl::{BearerOffer, LoginAttempt, LoginSuccess, Proof};
@@ -217,7 +217,12 @@ impl ImapWorld {
                 Answer::Admitted(admitted)
             }
 
-            Question::Folders | Question::Subscriptions => {
+            Question::Folders => {
+                let with_use = |name: &FolderName| (name.clone(), StandardFolder::for_name(name));
+                let folders = self.names.iter().map(with_use).collect();
+                Answer::Folders(self.mood(&REFUSALS).map(|()| folders))
+            }
+            Question::Subscriptions => {
                 Answer::Names(self.mood(&REFUSALS).map(|()| self.names.clone()))
             }
             Question::ChangeFolders(change) => Answer::Outcome(self.change_names(change)),

@@ -4,7 +4,6 @@
 mod body_text;
 mod case_folding;
 mod field_text;
-mod sent_date;
 mod terms;
 mod transfer_decoder;
 mod window;
@@ -16,6 +15,7 @@ pub use self::terms::{SearchScope, SearchTerm, SearchTerms};
 use self::window::Window;
 use super::body_format::{BodyFormat, BodyKind};
 use super::field_buffer::FieldPiece;
+use super::sent_date;
 use super::walker::{Position, Visitor, Walker};
 
 /// Bytes of a body that are decoded at once: this bounds the memory if pieces are large.
@@ -132,7 +132,7 @@ impl Searcher {
 
     fn read_top_field(&mut self, field: FieldPiece<'_>) {
         if field.name == b"date" && !std::mem::replace(&mut self.has_date, true) {
-            self.findings.sent = sent_date::parse(field.value);
+            self.findings.sent = sent_date::day(field.value);
         }
 
         let needles = self.terms.in_field(field.name);

@@ -1,16 +1,18 @@
 //! LIST and LSUB (RFC 3501 6.3.8, 6.3.9), with the options of RFC 5258 and the attributes of
-//! RFC 6154. Whether a folder has children is always said (RFC 5258 4).
+//! RFC 6154, and the counts of RFC 5819 2. Whether a folder has children is always said
+//! (RFC 5258 4).
 
 mod patterns;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use cassmail_mail::{FolderName, StandardFolder};
 
 use self::patterns::{MAX_PATTERNS_SIZE, Patterns};
+use super::select::write_status;
 use crate::command::ListRequest;
 use crate::job::{Context, Next, ask};
-use crate::question::{Answer, Question};
+use crate::question::{Answer, Question, Refusal};
 use crate::response::{Completion, Output};
 
 /// Names that are compared with the patterns before other sessions run.
@@ -27,6 +29,7 @@ pub(super) enum Verb {
 #[expect(clippy::struct_excessive_bools, reason = "independent attributes")]
 struct NameState {
     is_folder: bool,
+    special_use: Option<StandardFolder>,
     has_children: bool,
     is_subscribed: bool,
     /// Whether a name below it is subscribed.
@@ -58,55 +61,49 @@ pub(super) fn list(verb: Verb, request: ListRequest, context: &mut Context<'_>) 
         return Next::Done(Completion::no("LIMIT", text));
     };
 
-    let needs_subscriptions = request.selects_subscribed || request.returns_subscribed;
-    let mut listing = Listing {
+    let listing = Listing {
         verb,
         request,
         patterns,
         unseen: BTreeMap::new(),
         chosen: Vec::new(),
     };
-    ask_for_names(Question::Folders, move |folders| {
-        listing.add(
-            folders,
-            |own| &mut own.is_folder,
-            |above| &mut above.has_children,
-        );
-        if !needs_subscriptions {
-            return listing.choose_portion();
-        }
-
-        ask_for_names(Question::Subscriptions, |names| {
-            listing.add(
-                names,
-                |own| &mut own.is_subscribed,
-                |above| &mut above.has_subscribed_children,
-            );
-            listing.choose_portion()
-        })
-    })
-}
-
-fn ask_for_names(
-    question: Question,
-    then: impl FnOnce(BTreeSet<FolderName>) -> Next + Send + 'static,
-) -> Next {
-    ask!(question, |Answer::Names(names), _| names
-        .map_or_else(Next::refused, then))
+    listing.add_folders()
 }
 
 impl Listing {
-    /// Sets an attribute of these names, and another one of the names above them.
-    fn add(
-        &mut self,
-        names: BTreeSet<FolderName>,
-        own: fn(&mut NameState) -> &mut bool,
-        above: fn(&mut NameState) -> &mut bool,
-    ) {
-        for name in names {
-            self.mark_superiors(&name, above);
-            *own(self.unseen.entry(name).or_default()) = true;
+    fn add_folders(mut self) -> Next {
+        ask!(Question::Folders, |Answer::Folders(folders), _| {
+            let folders = match folders {
+                Ok(folders) => folders,
+                Err(refusal) => return Next::refused(refusal),
+            };
+            for (name, special_use) in folders {
+                self.mark_superiors(&name, |above| &mut above.has_children);
+                let state = self.unseen.entry(name).or_default();
+                state.is_folder = true;
+                state.special_use = special_use;
+            }
+            self.add_subscriptions()
+        })
+    }
+
+    fn add_subscriptions(mut self) -> Next {
+        if !self.request.selects_subscribed && !self.request.returns_subscribed {
+            return self.choose_portion();
         }
+
+        ask!(Question::Subscriptions, |Answer::Names(names), _| {
+            let names = match names {
+                Ok(names) => names,
+                Err(refusal) => return Next::refused(refusal),
+            };
+            for name in names {
+                self.mark_superiors(&name, |above| &mut above.has_subscribed_children);
+                self.unseen.entry(name).or_default().is_subscribed = true;
+            }
+            self.choose_portion()
+        })
     }
 
     fn mark_superiors(&mut self, name: &FolderName, attribute: fn(&mut NameState) -> &mut bool) {
@@ -127,7 +124,7 @@ impl Listing {
             };
 
             if self.patterns.matches(&name) {
-                if self.selects(&name, &state) {
+                if self.selects(&state) {
                     self.chosen.push((name, state));
                 }
             } else if state.is_subscribed {
@@ -140,9 +137,9 @@ impl Listing {
             .choose_portion())
     }
 
-    fn selects(&self, name: &FolderName, state: &NameState) -> bool {
+    fn selects(&self, state: &NameState) -> bool {
         let request = &self.request;
-        if request.selects_special_use && StandardFolder::named(name).is_none() {
+        if request.selects_special_use && state.special_use.is_none() {
             return false;
         }
         if request.selects_subscribed {
@@ -161,8 +158,31 @@ impl Listing {
                 });
             };
             self.write(&name, &state, &mut context.output);
+
+            // A name that is listed only for those below it gets no STATUS.
+            let is_selected = state.is_subscribed || !self.request.selects_subscribed;
+            if state.is_folder && is_selected && !self.request.status_items.is_empty() {
+                return self.send_status(name);
+            }
         }
         Next::pause(|context| self.send(context))
+    }
+
+    /// A folder that was just deleted, or has too many sessions, gets no STATUS.
+    fn send_status(self, name: FolderName) -> Next {
+        ask!(
+            Question::Status(name.clone()),
+            |Answer::View(view), context| {
+                match view {
+                    Ok(view) => write_status(&name, &self.request.status_items, &view, context),
+                    Err(refusal @ (Refusal::TryLater | Refusal::AccountGone)) => {
+                        return Next::refused(refusal);
+                    }
+                    Err(_) => {}
+                }
+                Next::pause(|context| self.send(context))
+            }
+        )
     }
 
     /// RFC 3501 7.2.2, 7.2.3.
@@ -173,7 +193,7 @@ impl Listing {
             Verb::Lsub => ("LSUB", vec!["Noselect"]),
         };
         // Apple Mail and Outlook do not ask for them.
-        attributes.extend(StandardFolder::named(name).map(StandardFolder::as_str));
+        attributes.extend(state.special_use.map(StandardFolder::as_str));
 
         let attributes: Vec<_> = attributes.iter().map(|name| format!("\\{name}")).collect();
         let attributes = attributes.join(" ");

@@ -20,8 +20,7 @@ fn the_scripts_of_imaptest_pass() {
         command.args([client.port(), other_node.port(Port::Imaps)].map(|port| port.to_string()));
 
         let report = run_successfully(&mut command, b"").text();
-        let count = |result| report.lines().filter(|line| line.ends_with(result)).count();
-        let counts = [": passed", ": needs SORT", ": needs ESEARCH"].map(count);
-        assert_eq!(counts, [35, 5, 1], "{report}");
+        let passed = report.lines().filter(|line| line.ends_with(": passed"));
+        assert_eq!(passed.count(), 41, "{report}");
     });
 }

@@ -1,6 +1,10 @@
 //! SEARCH (RFC 3501 6.4.4). Each message is first tested without its text, then with its cached
 //! summary, and read only if that leaves the result open. If the store fails, there is no result
-//! rather than a partial one.
+//! rather than a partial one. SORT then orders the messages that match.
+
+mod result;
+mod sort;
+mod sort_table;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,12 +13,10 @@ use cassmail_headers::mime::{SearchFindings, SearchTerms};
 use cassmail_mail::{FolderMessage, FolderView};
 use jiff::civil::Date;
 
-use super::messages::{self, next_portion};
-use crate::command::{Comparison, Numbering, SearchKey, SearchRequest, utc};
+use super::messages::next_portion;
+use crate::command::{Comparison, Numbering, ResultForm, SearchKey, SearchRequest, utc};
 use crate::job::{Context, Next, ask, ask_for_view};
 use crate::question::{Answer, MAX_SUMMARIES, Question};
-use crate::response::Completion;
-use crate::selected::number_of;
 
 /// Maximum number of messages that are tested before other sessions have their turn.
 const PORTION_SIZE: usize = 1000;
@@ -28,6 +30,7 @@ const UNKNOWN_DAY: Date = Date::constant(1970, 1, 1);
 
 struct Search {
     numbering: Numbering,
+    form: ResultForm,
     key: SearchKey,
     key_count: usize,
     /// The positions in each set of the keys.
@@ -41,8 +44,8 @@ struct Search {
     undecided: VecDeque<(usize, FolderMessage)>,
     /// The messages of the portion whose text decides.
     unread: VecDeque<(usize, FolderMessage)>,
-    /// The numbers or UIDs of the messages that match.
-    found: Vec<u32>,
+    /// The positions of the messages that match.
+    found: Vec<usize>,
 }
 
 /// A message, as far as it is known.
@@ -69,6 +72,7 @@ pub(super) fn search(request: SearchRequest) -> Next {
         let terms = SearchTerms::new(&request.terms);
         let search = Box::new(Search {
             numbering: request.numbering,
+            form: request.form,
             sets: sets
                 .map(|set| known.positions(set, known.count()))
                 .collect(),
@@ -137,9 +141,7 @@ impl Search {
 
     fn read_texts(mut self: Box<Self>, context: &mut Context<'_>) -> Next {
         if self.unread.is_empty() && self.untested.is_empty() {
-            self.found.sort_unstable();
-            context.output.text("* SEARCH");
-            return write_result(self.found.into_iter(), self.numbering, context);
+            return self.end(context);
         }
         if self.unread.is_empty() {
             return next_portion(|view, context| self.test_portion(view, context));
@@ -161,22 +163,31 @@ impl Search {
         })
     }
 
+    fn end(mut self, context: &mut Context<'_>) -> Next {
+        self.found.sort_unstable();
+        let numbering = self.numbering;
+        match self.form {
+            ResultForm::List => result::write_list("SEARCH", &self.found, numbering, context),
+            ResultForm::Extended(options) => {
+                result::write_extended(options, &self.found, numbering, context)
+            }
+            ResultForm::Sorted(criteria) => sort::sort(criteria, self.found, numbering),
+        }
+    }
+
     fn test(&mut self, position: usize, message: &FolderMessage, text: KnownText<'_>) {
         let candidate = Candidate {
             position,
             message,
             text,
         };
-        match (self.evaluate(&self.key, &candidate), self.numbering) {
-            (Some(true), Numbering::Uids) => self.found.push(message.uid.get()),
-            (Some(true), Numbering::Sequence) => {
-                self.found.extend(u32::try_from(number_of(position)));
-            }
-            (Some(false), _) => {}
-            (None, _) if matches!(text, KnownText::Nothing) => {
+        match self.evaluate(&self.key, &candidate) {
+            Some(true) => self.found.push(position),
+            Some(false) => {}
+            None if matches!(text, KnownText::Nothing) => {
                 self.undecided.push_back((position, message.clone()));
             }
-            (None, _) => self.unread.push_back((position, message.clone())),
+            None => self.unread.push_back((position, message.clone())),
         }
     }
 
@@ -270,20 +281,4 @@ fn compare(day: Date, comparison: Comparison, key: Date) -> bool {
         Comparison::On => day == key,
         Comparison::Since => day >= key,
     }
-}
-
-/// Writes the numbers of the SEARCH response, in one line however many there are (RFC 3501 7.2.5).
-fn write_result(
-    mut numbers: std::vec::IntoIter<u32>,
-    numbering: Numbering,
-    context: &mut Context<'_>,
-) -> Next {
-    while let Some(number) = numbers.next() {
-        if context.output.text(" ").text(number).is_full() {
-            return Next::continue_with(move |context| write_result(numbers, numbering, context));
-        }
-    }
-
-    context.output.end_line();
-    Next::pause(move |_| messages::end(Completion::ok("searched"), numbering.into()))
 }
