@@ -30,9 +30,6 @@ const LIST: Verb = "list the UIDs";
 const ADOPT: Verb = "adopt UIDs";
 const SET_VALIDITY: Verb = "set the UIDVALIDITY";
 
-/// The hash in each claim of an adoption. Copies exclude each other, so these are no rivals.
-const ADOPTION_HASH: i64 = 1;
-
 impl UidLists for Cassandra {
     fn has_imap_data(&self) -> StoreFuture<'_, bool> {
         self.has_served_imap()
@@ -120,7 +117,7 @@ impl Core {
         let new_uid = |message: &Message| Some(adopted.uids.get(&message.id())?.get().into());
         let fits = |message| may_get(message, new_uid(message), &head);
         let follows = uid_of(head.highest_next()).is_some_and(|next| adopted.follow(next));
-        if !follows || has_rival(&head) || !candidates.messages.iter().all(fits) {
+        if !follows || has_rival(&head, adopted) || !candidates.messages.iter().all(fits) {
             return Err(StoreError::new(ErrorKind::Conflict, ADOPT));
         }
 
@@ -130,7 +127,7 @@ impl Core {
             end: adopted.uid_next.get().into(),
             base: head.next(),
             lane: Lane::Final.key(),
-            hash: ADOPTION_HASH,
+            hash: claim_hash(adopted),
             newest: times.fold(Micros(0), Micros::max),
         };
         if claim.first == claim.end {
@@ -142,7 +139,8 @@ impl Core {
         numbering.write_claim(claim, &candidates).await?;
 
         let head = self.read_final_head(ADOPT, folder).await?;
-        if !head.open_claims.iter().any(|open| open.is_same_as(&claim)) || has_rival(&head) {
+        if !head.open_claims.iter().any(|open| open.is_same_as(&claim)) || has_rival(&head, adopted)
+        {
             return Err(StoreError::new(ErrorKind::Conflict, ADOPT));
         }
 
@@ -199,10 +197,15 @@ impl Core {
     }
 }
 
-/// Whether a server has begun to give UIDs, and has not finished.
-fn has_rival(head: &Head) -> bool {
+/// Attempts to adopt the UIDs of one source have one hash, so they are no rivals.
+fn claim_hash(adopted: &AdoptedUids) -> i64 {
+    i64::from(adopted.source) + 1
+}
+
+/// Whether a server or another adoption has begun to give UIDs, and has not finished.
+fn has_rival(head: &Head, adopted: &AdoptedUids) -> bool {
     let mut claims = head.open_claims.iter();
-    claims.any(|claim| claim.hash != ADOPTION_HASH)
+    claims.any(|claim| claim.hash != claim_hash(adopted))
 }
 
 /// Whether a message will have this new UID after an adoption, or no new one. An interrupted

@@ -41,7 +41,7 @@ impl UidLists for Embedded {
         Box::pin(async move {
             self.shared.raise_format(VERB, Format::IMAP).await?;
 
-            // One step for any number of rows: no delivery waits for it, since no server runs.
+            // One step for any number of rows, so that no view has only some of the UIDs.
             let step = move |group: &mut Group<'_>| adopt(group, folder, &adopted);
             self.shared.change(VERB, 0, step).await
         })

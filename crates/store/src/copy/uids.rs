@@ -16,11 +16,8 @@ use cassmail_mail::{
 };
 
 use super::{Copier, CopyError, CopyFault};
-use crate::folders::{AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList};
+use crate::folders::{AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList, replace_flags};
 use crate::{ErrorKind, Reason, Store, StoreError, StoreFuture};
-
-/// Messages whose flags are changed within one timeout.
-const MAX_FLAG_CHANGES: usize = 1000;
 
 /// The mail folders of both stores, if the source has anything of IMAP.
 #[derive(Clone, Copy)]
@@ -204,15 +201,12 @@ impl Copier<'_> {
         wanted: &UidList,
         found: &UidList,
     ) -> Result<(), CopyError> {
-        // Messages that get the same flags are changed together.
-        let mut changes = BTreeMap::new();
+        let mut changes = Vec::new();
         for (id, entry) in &wanted.messages {
             let flags = &entry.attributes.flags;
             let there = found.messages.get(id);
             if there.is_some_and(|there| there.attributes.flags != *flags) {
-                let change = changes.entry(flags.to_string());
-                let (_, ids) = change.or_insert((flags, Vec::new()));
-                ids.push(*id);
+                changes.push((*id, flags));
             }
         }
         if changes.is_empty() {
@@ -220,18 +214,8 @@ impl Copier<'_> {
         }
         self.may_replace().await?;
 
-        for (flags, ids) in changes.into_values() {
-            for portion in ids.chunks(MAX_FLAG_CHANGES) {
-                let change = FlagChange::Replace(flags.clone());
-                let timeout = self.options.timeout;
-                let changing =
-                    stores
-                        .target
-                        .change_flags(folder, portion.to_vec(), change, timeout);
-                changing.await.map_err(CopyError::Target)?;
-            }
-        }
-        Ok(())
+        let replaced = replace_flags(stores.target, folder, changes, self.options.timeout).await;
+        replaced.map_err(CopyError::Target)
     }
 
     async fn copy_validity(
@@ -333,6 +317,7 @@ fn missing_uids(wanted: &UidList, found: &UidList) -> Option<AdoptedUids> {
 
     let missing = uids(wanted).filter(|&(id, uid)| uid_of(found, id) != Some(uid));
     let missing = AdoptedUids {
+        source: 0,
         uids: missing.collect(),
         uid_next: wanted.uid_next,
     };

@@ -6,6 +6,7 @@
 
 mod change_signal;
 mod epoch;
+mod flags;
 mod list;
 mod list_changes;
 mod removal_notices;
@@ -22,6 +23,7 @@ use cassmail_mail::{
 
 pub use self::change_signal::{ChangeSignal, ChangeSignals};
 pub use self::epoch::UidEpoch;
+pub use self::flags::replace_flags;
 pub use self::list::{FolderEntry, FolderList, add_folder, folder_entry, put_folder_entries};
 pub use self::list_changes::{FolderListError, MAX_FOLDERS, Renaming, is_within_limit};
 pub use self::removal_notices::RemovalNotices;

@@ -9,7 +9,7 @@ use crate::{ErrorKind, Store, StoreFuture, StoreResult};
 
 /// The verbs with which a mail folder keeps its UIDs when it moves to another store.
 ///
-/// No server may run on a store while it adopts UIDs.
+/// No session should have a folder open while it adopts UIDs: that can be a `Conflict`.
 pub trait UidLists: Send + Sync {
     /// Whether the store may have an epoch of UIDs, or a message with flags or a date. The restore
     /// of a mailbox stores those without an epoch.
@@ -96,6 +96,9 @@ pub struct AdoptedUids {
     pub uids: BTreeMap<MessageId, Uid>,
     /// The UIDNEXT of the other store.
     pub uid_next: Uid,
+    /// Identifies where the UIDs come from, so that concurrent adoptions from two sources never
+    /// mix. A `copy` has zero.
+    pub source: u32,
 }
 
 impl AdoptedUids {

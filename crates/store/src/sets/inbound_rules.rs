@@ -34,6 +34,8 @@ pub enum MarkStyle {
     /// It has only the field. Stores of earlier versions have this style.
     #[default]
     Header,
+    /// It goes to the folder Junk; like `Subject` for an account that does not use IMAP.
+    Junk,
     /// Its subject has a tag, and it goes to this account.
     Account(AccountId),
 }
@@ -94,6 +96,7 @@ enum EntryJson {
 enum MarkStyleJson {
     Subject,
     Header,
+    Junk,
     Account([u8; 16]),
 }
 
@@ -135,6 +138,7 @@ impl InboundRules {
         rules.mark_style = style.map(|style| match style {
             MarkStyleJson::Subject => MarkStyle::Subject,
             MarkStyleJson::Header => MarkStyle::Header,
+            MarkStyleJson::Junk => MarkStyle::Junk,
             MarkStyleJson::Account(id) => MarkStyle::Account(AccountId::from_key(id)),
         });
         let vacation = serde_json::from_slice(value(VACATION)).ok();
@@ -203,6 +207,7 @@ impl RuleChange {
                 let json = style.map(|style| match style {
                     MarkStyle::Subject => MarkStyleJson::Subject,
                     MarkStyle::Header => MarkStyleJson::Header,
+                    MarkStyle::Junk => MarkStyleJson::Junk,
                     MarkStyle::Account(id) => MarkStyleJson::Account(id.to_key()),
                 });
                 (MARK_STYLE.to_owned(), value(json))

@@ -1,4 +1,4 @@
-//! The day of the last login of each account.
+//! The day of the last login of each account, and that of its last login by IMAP.
 //!
 //! The days are items of a few sets, so that one request writes those of many accounts, without a
 //! read. Of two writes the later one stays.
@@ -42,6 +42,10 @@ fn shard_of(account: AccountId) -> u8 {
     account.to_key()[15] % SHARDS
 }
 
+fn imap_key(account: AccountId) -> String {
+    format!("imap/{account}")
+}
+
 async fn read_day(
     store: &(impl ItemSets + ?Sized),
     shard: u8,
@@ -64,16 +68,47 @@ pub async fn last_login(
     read_day(store, shard_of(account), account.to_string()).await
 }
 
-/// Replaces the last logins of these accounts; `None` removes one. Harmless to repeat.
+/// The day of the last recorded login of an account by IMAP.
+pub async fn last_imap_login(
+    store: &(impl ItemSets + ?Sized),
+    account: AccountId,
+) -> StoreResult<Option<LoginDay>> {
+    read_day(store, shard_of(account), imap_key(account)).await
+}
+
+/// Replaces the last logins of these accounts; `None` removes one, also that by IMAP. Harmless to
+/// repeat.
 pub async fn put_last_logins(
     store: &(impl ItemSets + ?Sized),
     logins: Vec<(AccountId, Option<LoginDay>)>,
 ) -> StoreResult<()> {
-    let mut shards = BTreeMap::<u8, Items>::new();
+    let mut days = Vec::new();
     for (account, day) in logins {
-        let value = day.map_or_default(LoginDay::encode);
+        days.push((account, account.to_string(), day));
+        if day.is_none() {
+            days.push((account, imap_key(account), None));
+        }
+    }
+    write_days(store, days).await
+}
+
+/// Replaces the last logins of these accounts by IMAP. Harmless to repeat.
+pub async fn put_last_imap_logins(
+    store: &(impl ItemSets + ?Sized),
+    logins: Vec<(AccountId, LoginDay)>,
+) -> StoreResult<()> {
+    let with_key = |(account, day)| (account, imap_key(account), Some(day));
+    write_days(store, logins.into_iter().map(with_key).collect()).await
+}
+
+async fn write_days(
+    store: &(impl ItemSets + ?Sized),
+    days: Vec<(AccountId, String, Option<LoginDay>)>,
+) -> StoreResult<()> {
+    let mut shards = BTreeMap::<u8, Items>::new();
+    for (account, key, day) in days {
         let items = shards.entry(shard_of(account)).or_default();
-        items.insert(account.to_string(), value);
+        items.insert(key, day.map_or_default(LoginDay::encode));
     }
     for (shard, items) in shards {
         ItemSet::LastLogins(shard).write(store, items).await?;

@@ -3,6 +3,7 @@
 pub mod certificates;
 mod forwarding_keys;
 mod import_origins;
+mod imported_folders;
 mod imports;
 mod inbound_counts;
 mod inbound_rules;
@@ -25,6 +26,10 @@ pub use import_origins::{
     ImportOrigin, count_import_withdrawal, import_origins, import_withdrawals, put_import_origins,
     remove_import_origins,
 };
+pub use imported_folders::{
+    ImportedFolder, ImportedUids, OldNumbering, imported_folder, imported_folders, imported_uids,
+    put_imported_folders, put_imported_uids,
+};
 pub use imports::{
     ImportDigest, ImportedMessages, forget_imported_messages, forget_removed_imports,
     imported_messages, put_imported_messages, put_removed_imports, removed_imports,
@@ -37,7 +42,8 @@ pub use inbound_rules::{
     Access, InboundRules, MarkStyle, RuleChange, Vacation, change_inbound_rules, inbound_rules,
 };
 pub use last_logins::{
-    LoginDay, last_login, logins_recorded_since, put_last_logins, put_logins_recorded_since,
+    LoginDay, last_imap_login, last_login, logins_recorded_since, put_last_imap_logins,
+    put_last_logins, put_logins_recorded_since,
 };
 pub use refused_messages::{put_refused_messages, refused_messages};
 pub use relays::{put_relay, relays};

@@ -225,6 +225,11 @@ item_sets! {
     /// An item for each imported message that was removed from a mailbox.
     RemovedImports(id: AccountId) = "removed-imports/{id}", "the imported messages"
         { is_rewritten: false, page_size: LARGE_PAGE_SIZE }
+    /// An item for each folder that an import has found, with the folder that gets its mail here.
+    ImportedFolders(id: AccountId) = "imported-folders/{id}", "the imported folders"
+        { page_size: LARGE_PAGE_SIZE }
+    /// An item for each imported folder with its old UIDs, until the mailbox is opened.
+    ImportedUids(id: AccountId) = "imported-uids/{id}", "the imported UIDs" { page_size: 4 }
     /// An item for each message that IMAP could not send, with the time of the last attempt.
     RefusedMessages(id: AccountId) = "refused-messages/{id}", "the messages that IMAP has refused"
         { is_copied: false, is_rewritten: false }

@@ -42,6 +42,7 @@ fn uid(number: u32) -> Uid {
 
 fn adopted(uids: &[(MessageId, u32)], uid_next: u32) -> AdoptedUids {
     AdoptedUids {
+        source: 0,
         uids: uids.iter().map(|&(id, number)| (id, uid(number))).collect(),
         uid_next: uid(uid_next),
     }
