@@ -33,6 +33,7 @@ mod line_ends;
 mod lines;
 pub mod maildir;
 pub mod maildir_export;
+pub mod maildir_import;
 pub mod mbox;
 mod receipt_time;
 mod uid_list;

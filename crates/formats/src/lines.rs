@@ -40,8 +40,20 @@ impl<R: Read> ListLines<R> {
         }
     }
 
-    /// The next line; none at the end.
+    /// The next line that is not blank; none at the end.
     pub(crate) fn next_line(&mut self) -> Result<Option<Vec<u8>>, ListError> {
+        loop {
+            let line = self.read_line()?;
+            if line
+                .as_ref()
+                .is_none_or(|line| !line.trim_ascii().is_empty())
+            {
+                return Ok(line);
+            }
+        }
+    }
+
+    fn read_line(&mut self) -> Result<Option<Vec<u8>>, ListError> {
         let mut line = Vec::new();
         let mut limited = self.reader.by_ref().take(MAX_LINE_LENGTH);
         limited.read_until(b'\n', &mut line)?;

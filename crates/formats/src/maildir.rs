@@ -107,12 +107,16 @@ impl Place<'_> {
 type TimeInName<'n> = (u64, &'n [u8]);
 
 fn by_time(file_name: &[u8]) -> TimeInName<'_> {
+    (seconds_in_name(file_name), base_name(file_name))
+}
+
+/// When a file was stored, in seconds since 1970; zero if its name begins with no digit.
+pub(crate) fn seconds_in_name(file_name: &[u8]) -> u64 {
     let digits = file_name.iter().take_while(|byte| byte.is_ascii_digit());
-    let seconds = digits.fold(0_u64, |seconds, digit| {
+    digits.fold(0_u64, |seconds, digit| {
         let digit = u64::from(digit.wrapping_sub(b'0'));
         seconds.saturating_mul(10).saturating_add(digit)
-    });
-    (seconds, base_name(file_name))
+    })
 }
 
 /// The place and the unique ID of a file; none if the old server has not seen it.

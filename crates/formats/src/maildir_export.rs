@@ -10,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 const MAX_FILE_NAME_LENGTH: usize = 255;
 
 /// A keyword is one small letter in the name of a file.
-const KEYWORD_LETTERS: std::ops::RangeInclusive<char> = 'a'..='z';
+pub(crate) const KEYWORD_LETTERS: std::ops::RangeInclusive<char> = 'a'..='z';
 
 /// The letters of the system flags, in the order in which a name has them.
-const FLAG_LETTERS: [(char, SystemFlag); 5] = [
+pub(crate) const FLAG_LETTERS: [(char, SystemFlag); 5] = [
     ('D', SystemFlag::Draft),
     ('F', SystemFlag::Flagged),
     ('R', SystemFlag::Answered),

@@ -12,6 +12,8 @@ use crate::maildir::base_name;
 pub struct UidList {
     /// Dovecot changes it when the numbers begin again.
     pub uid_validity: u32,
+    /// Higher than each number in the list. Dovecot appends lines without changing the first one.
+    pub uid_next: u32,
     messages: HashMap<Box<[u8]>, ListedMessage>,
 }
 
@@ -41,6 +43,7 @@ impl UidList {
         };
         let head = Head::read(&first).ok_or_else(|| lines.malformed())?;
         let mut messages = HashMap::new();
+        let mut uid_next = head.uid_next;
         while let Some(line) = lines.next_line()? {
             let read = if head.has_fields {
                 with_fields(&line)
@@ -48,23 +51,26 @@ impl UidList {
                 without_fields(&line)
             };
             let (name, message) = read.ok_or_else(|| lines.malformed())?;
+            uid_next = uid_next.max(message.uid.saturating_add(1));
             messages.insert(name, message);
         }
         Ok(Self {
             uid_validity: head.uid_validity,
+            uid_next,
             messages,
         })
     }
 
     /// What is known about the file with this name; none if Dovecot has not seen it yet.
     pub fn message(&self, file_name: &[u8]) -> Option<&ListedMessage> {
-        self.messages.get(base_name(file_name))
+        self.messages.get(base_name(file_name).trim_ascii_end())
     }
 }
 
 /// The first line of a list.
 struct Head {
     uid_validity: u32,
+    uid_next: u32,
     /// Whether there may be fields between number and file name.
     has_fields: bool,
 }
@@ -72,13 +78,16 @@ struct Head {
 impl Head {
     fn read(line: &[u8]) -> Option<Self> {
         let mut words = line.split(|&byte| byte == b' ');
-        let (has_fields, uid_validity) = match words.next()? {
-            b"1" => (false, words.next()),
-            b"3" => (true, words.find_map(|word| word.strip_prefix(b"V"))),
+        let version = words.next()?;
+        let field = |key: &[u8]| words.clone().find_map(|word| word.strip_prefix(key));
+        let (has_fields, uid_validity, uid_next) = match version {
+            b"1" => (false, words.next(), words.next()),
+            b"3" => (true, field(b"V"), field(b"N")),
             _ => return None,
         };
         Some(Self {
             uid_validity: number(uid_validity?)?,
+            uid_next: uid_next.and_then(number).unwrap_or(1),
             has_fields,
         })
     }
@@ -122,7 +131,7 @@ fn with_fields(line: &[u8]) -> Option<NamedMessage> {
 }
 
 fn named(name: &[u8], message: ListedMessage) -> Option<NamedMessage> {
-    let name = base_name(name);
+    let name = base_name(name).trim_ascii_end();
     (!name.is_empty()).then(|| (name.into(), message))
 }
 
@@ -157,6 +166,20 @@ mod tests {
         let name = list.message(b"1275660210.M3.host").unwrap();
         assert_eq!(name.unique_id.as_deref(), Some(""));
         assert_eq!(list.message(b"1275660211.M4.host"), None);
+    }
+
+    #[test]
+    fn the_next_number_is_above_those_of_appended_lines() {
+        let uid_next = |text: &str| UidList::read(text.as_bytes()).unwrap().uid_next;
+        assert_eq!(uid_next("3 V1 N9\n7 :a\n"), 9);
+        assert_eq!(uid_next("3 V1 N2\n7 :a\n"), 8);
+        assert_eq!(uid_next("1 1 9\n7 a\n"), 9);
+    }
+
+    #[test]
+    fn blank_lines_and_spaces_at_the_ends_of_lines_change_nothing() {
+        let list = UidList::read(&b"3 V1 N9 \n \n7 :a \n\n"[..]).unwrap();
+        assert_eq!(list.message(b"a:2,S").unwrap().uid, 7);
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! Mailboxes of other servers: whatever is in their files, messages keep their bytes, and each has
 //! a unique ID of its own.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::io::Cursor;
 
 use cassmail_formats::maildir::{self, IdSource};
+use cassmail_formats::maildir_import::{KeywordNames, StoredName, read_subscriptions};
 use cassmail_formats::{
     CourierList, CrLf, Lf, MessageNumbers, UidList, UidlFormat, end_of_header, mbox, receipt_time,
 };
@@ -22,6 +23,10 @@ pub(super) const MAILDIR: Target = Target {
         b"3 V1275660208 N26\n",
         b"1 1275660208 26\n",
         b"/3 8 1275660000\n",
+        b"V\t2\n\n",
+        b"0 $Junk\n",
+        b"&APw-",
+        b"\\2e",
         b" :",
         b":2,S",
         b" P",
@@ -104,6 +109,14 @@ fn run_lists(data: &[u8]) {
         let ids: HashSet<_> = listing.messages.iter().map(|one| &one.unique_id).collect();
         assert_eq!(ids.len(), listing.messages.len(), "an ID is there twice");
         assert_eq!(ids.len() + listing.unseen.len(), names.len());
+    }
+
+    let _ = read_subscriptions(data, b'.');
+    let keywords = KeywordNames::read(data).unwrap_or_default();
+    for name in &names {
+        let _ = keywords.flags_of(name, &mut BTreeSet::new());
+        let stored = StoredName::of_levels(name.split(|&byte| byte == b'.'));
+        assert_eq!(stored.name.as_str().parse(), Ok(stored.name.clone()));
     }
 }
 
