@@ -68,10 +68,11 @@ pub use background_tasks::BackgroundTasks;
 pub use downtime::Downtime;
 pub use events::Events;
 pub use import::{
-    BackupMessage, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState, ImportWriter,
-    Importer, OldMailbox, OldMessage, Opening, RestoreOutcome, RestoreRequest, ReusedIds,
-    ServerDigests, ServerImport, TrashRestore, TrashRestoreReport, Vanished, Verification,
-    may_be_counter, server_source, unique_ids,
+    BackupMessage, FolderListPlan, ImportOrder, ImportPlan, ImportReport, ImportSink, ImportState,
+    ImportWriter, Importer, OldFolder, OldFolderList, OldMailbox, OldMessage, Opening,
+    PlannedFolder, RestoreOutcome, RestoreRequest, ReusedIds, ServerDigests, ServerImport,
+    TrashRestore, TrashRestoreReport, Vanished, Verification, may_be_counter, server_source,
+    unique_ids,
 };
 pub use inbound::{
     COUNTED_DAYS, FilterAnswer, InboundMode, InboundOptions, RspamdOptions, VacationReply,

@@ -66,6 +66,8 @@ pub struct ServiceOptions {
     pub signing: Option<SigningOptions>,
     /// POP3, with the rules of retention.
     pub pop3: Pop3Options,
+    /// Whether IMAP is served, so that users can see folders.
+    pub serves_imap: bool,
     /// The message trace; none if it is off.
     pub trace: Option<TraceRecorderOptions>,
     /// Who gets notices about problems of the server.
@@ -246,6 +248,7 @@ impl ServiceOptions {
                 },
                 reply_timeout: Duration::from_mins(1),
             },
+            serves_imap: true,
             trace: Some(TraceRecorderOptions {
                 keep: 14 * DAY,
                 node: hostname,

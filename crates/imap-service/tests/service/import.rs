@@ -12,8 +12,13 @@ use crate::connection::let_others_work;
 use crate::node::{OUTAGE, PASSWORD, START, TestNode, address, message};
 
 /// A node on which the mailbox of ann awaits its import.
-async fn with_ann() -> TestNode {
+pub(crate) async fn with_ann() -> TestNode {
     let node = TestNode::new().await;
+    add_ann(&node).await;
+    node
+}
+
+pub(crate) async fn add_ann(node: &TestNode) {
     let request = AccountRequest {
         address: address("ann"),
         password: NewPassword::Clear(Secret::new(PASSWORD.to_owned())),
@@ -24,7 +29,6 @@ async fn with_ann() -> TestNode {
     };
     let created = node.services.administration.create_account(request);
     created.await.unwrap();
-    node
 }
 
 /// Begins to import an old mailbox with one message, and returns what is known of that.

@@ -10,6 +10,7 @@ use cassmail_faulty_store::{At, Side, Verb};
 use cassmail_service::{OAuthOptions, OAuthTokens};
 use cassmail_store::MemoryStore;
 use cassmail_store::directory::{DomainAccess, LoginService};
+use cassmail_store::sets::last_imap_login;
 use cassmail_wire::{CloseReason, Rate};
 use futures_util::FutureExt as _;
 
@@ -278,4 +279,22 @@ async fn a_new_account_at_the_same_address_has_another_uidvalidity() {
     }
 
     assert_ne!(validities[0], validities[1]);
+}
+
+#[tokio::test]
+async fn only_a_login_by_imap_is_recorded_as_a_use_of_imap() {
+    let node = TestNode::new().await;
+    let is_recorded = async || {
+        node.services.live_status.logins.last_logins().save().await;
+        last_imap_login(&*node.store, node.bob)
+            .await
+            .unwrap()
+            .is_some()
+    };
+
+    node.pop3().await;
+    assert!(!is_recorded().await);
+
+    node.select().await;
+    assert!(is_recorded().await);
 }

@@ -7,6 +7,7 @@ mod faults;
 mod folders;
 mod idle;
 mod import;
+mod import_folders;
 mod keywords;
 mod log;
 mod logins;

@@ -152,6 +152,7 @@ pub fn services(
 ) -> Outcome<Services> {
     let days = |days| Duration::from_hours(24 * u64::from(days));
     let options = ServiceOptions {
+        serves_imap: settings.imap.enabled,
         directory: directory_options(settings),
         passwords: password_options(settings)?,
         logins: login_options(settings, clock, tokens)?,

@@ -103,6 +103,21 @@ pub enum AdministrationError {
          messages of either may be missing; repeat both, one after the other"
     )]
     ConcurrentImport(Address),
+    /// Only IMAP shows folders, and this process does not serve it.
+    #[error("nothing was changed, since only IMAP shows folders; set imap.enabled = true first")]
+    ImapOff,
+    /// An open mailbox would keep what its owner removes or moves on the old server afterwards.
+    #[error(
+        "the mailbox of {0} is open, so it could not follow further changes on the old server; \
+         import it when that has stopped, with --final"
+    )]
+    EarlyImport(Address),
+    /// An import would give a mailbox more folders or subscriptions than the limit.
+    #[error("the mailbox of {0} would have more than {1} folders or subscriptions")]
+    TooManyFolders(Address, usize),
+    /// Mail is imported into a folder that no list of folders has named.
+    #[error("no import into the mailbox of {0} has listed the folder {name:?}", name = .1.as_str())]
+    UnlistedFolder(Address, FolderName),
     /// No such entry in the queue, or no longer.
     #[error(
         "{0} is not in the queue; to see whether it was sent: cassmail message trace {id}",

@@ -64,6 +64,8 @@ pub struct Administration {
     pub(crate) figures: Arc<FiguresCache>,
     /// The configured sending limits.
     pub(crate) rates: RateOptions,
+    /// Whether IMAP is on in this process.
+    pub(crate) serves_imap: bool,
     /// Mailboxes that get messages of other servers now.
     pub(crate) import_targets: Arc<LookupCache<ImportTarget>>,
     /// When clients were last served.

@@ -31,6 +31,7 @@ pub(super) enum NewerSetting {
     Trash,
     DomainTrash,
     LdapPassword,
+    JunkFolder,
 }
 
 impl NewerSetting {
@@ -57,6 +58,7 @@ impl NewerSetting {
             Self::Trash => "the trash",
             Self::DomainTrash => "the trash days of a domain",
             Self::LdapPassword => "a password in LDAP",
+            Self::JunkFolder => "marked mail in the folder Junk",
         }
     }
 
@@ -83,6 +85,7 @@ impl NewerSetting {
             Self::DomainTrash => Some(Feature::DOMAIN_TRASH),
             Self::JamesHash => Some(Feature::JAMES_HASHES),
             Self::LdapPassword => Some(Feature::LdapPasswords),
+            Self::JunkFolder => Some(Feature::Imap),
         }
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct Matching {
     pub(super) withdrawn: Vec<(MessageId, ImportDigest)>,
     /// Messages that were delivered here, and that the source has, too.
     pub(super) adopted: Vec<ImportDigest>,
+    /// For each message of the source, its unique ID here.
+    pub(super) unique_ids: Vec<ImportDigest>,
 }
 
 struct Matcher<'a> {
@@ -341,13 +343,14 @@ impl Matcher<'_> {
                 self.result.adopted.push(id);
             }
             self.result.plan.messages.push(state);
+            self.result.unique_ids.push(id);
         }
         self.result
     }
 }
 
 /// Whether a list may be wrong: a faulty one must not empty a large mailbox.
-fn is_doubtful(gone: usize, listed: usize) -> bool {
+pub(super) fn is_doubtful(gone: usize, listed: usize) -> bool {
     gone > MAX_UNSUSPICIOUS_LOSSES && gone.saturating_mul(10) > listed
 }
 

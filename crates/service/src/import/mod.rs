@@ -4,10 +4,13 @@
 //! which messages are missing (`matching.rs`), [`Importer::message`] takes one after the other,
 //! each at the time that [`ImportOrder`] gives it, and [`Importer::end`] says what is there now.
 //!
+//! `folders/` adds the other folders, and what IMAP clients know.
+//!
 //! Nothing is remembered between these calls. So any node can answer them, and a run that was
 //! interrupted is started again: it finds what is there, and continues.
 
 mod collisions;
+mod folders;
 mod from_server;
 mod from_trash;
 mod inventory;
@@ -24,7 +27,9 @@ mod writer;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use cassmail_mail::{AccountId, Address, MaildropEntry, MessageId, Uidl, UnixTime};
+use cassmail_mail::{
+    AccountId, Address, FolderKey, FolderName, MaildropEntry, MessageId, Uidl, UnixTime,
+};
 use cassmail_store::Usage;
 use cassmail_store::directory::{Author, Bound, Profile, Retention};
 use cassmail_store::sets::{
@@ -34,17 +39,22 @@ use cassmail_store::sets::{
 };
 use cassmail_store::traces::EventKind;
 
+use crate::administration::mail::FoundFolder;
 use crate::administration::{AdminResult, Administration, AdministrationError};
 use crate::mailbox::{Removal, import_digest};
 use crate::policy::quota::QuotaUsage;
 use crate::policy::retention::RetentionWorker;
 
+use folders::MatchedFolder;
+pub use folders::{FolderListPlan, OldFolderList, PlannedFolder};
 pub use from_server::{ImportSink, ServerImport, unique_ids};
 pub use from_trash::{TrashRestore, TrashRestoreReport};
 use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
 pub use restore::{BackupMessage, RestoreOutcome, RestoreRequest};
-pub use source::{OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source};
+pub use source::{
+    OldFolder, OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source,
+};
 pub(crate) use target::ImportTarget;
 pub use verification::{ServerDigests, Verification};
 pub use writer::ImportWriter;
@@ -94,7 +104,7 @@ pub enum ImportState {
 pub struct ImportReport {
     /// The messages that are new since the last report.
     pub imported: u64,
-    /// All messages.
+    /// All messages of the INBOX.
     pub usage: Usage,
     /// Its limits and usage: an import may exceed a quota.
     pub quota_usage: QuotaUsage,
@@ -102,6 +112,8 @@ pub struct ImportReport {
     pub spared: usize,
     /// Whether its owner can fetch mail.
     pub is_open: bool,
+    /// The folders that could not get their old UIDs, mostly since they have given their own.
+    pub renumbered: Vec<FolderName>,
 }
 
 /// Whether an import opens the mailbox.
@@ -146,11 +158,22 @@ impl Importer {
     pub async fn begin(&self, address: &Address, old: &OldMailbox) -> AdminResult<ImportPlan> {
         let (account, profile, _) = self.administration.account(address).await?;
         let store = &*self.administration.store;
+        if let Some(folder) = &old.folder {
+            let target = self.folder_target(address, &folder.name).await?;
+            if !target.key.is_inbox() {
+                return self.begin_folder(address, old, folder, target).await;
+            }
+        }
+
         let (_, entries) = self.administration.contents(address).await?;
         let (imported, _) = self.record_imported(address, &entries).await?;
         collisions::resolve(&self.administration, account, &imported).await?;
         let origins = import_origins(store, account).await?;
         let here = Inventory::new(store, account, &entries, imported, origins);
+        let old = self
+            .without_removals_of_filed_mail(account, &profile, old)
+            .await?;
+        let old = &*old;
         let found = matching::compare(here, old, profile.awaits_import).await?;
         if !found.plan.unverified.is_empty() {
             return Ok(ImportPlan {
@@ -158,10 +181,19 @@ impl Importer {
                 ..ImportPlan::default()
             });
         }
-        self.withdraw(address, account, &found.withdrawn).await?;
+        self.withdraw(address, account.inbox(), &found.withdrawn)
+            .await?;
         remove_import_origins(store, account, &found.obsolete_origins).await?;
         put_import_origins(store, account, &found.new_origins).await?;
         put_imported_messages(store, account, &found.adopted.into_iter().collect()).await?;
+        let inbox = MatchedFolder {
+            account,
+            key: account.inbox(),
+            is_closed: profile.awaits_import,
+            entries: &entries,
+            unique_ids: &found.unique_ids,
+        };
+        self.follow_flags_and_uids(inbox, old).await?;
         Ok(found.plan)
     }
 
@@ -170,18 +202,25 @@ impl Importer {
     async fn withdraw(
         &self,
         address: &Address,
-        account: AccountId,
+        folder: FolderKey,
         messages: &[(MessageId, ImportDigest)],
     ) -> AdminResult<()> {
         if messages.is_empty() {
             return Ok(());
         }
         let (administration, store) = (&self.administration, &*self.administration.store);
+        let inbox = administration.open_path(address.into()).await?;
+        let account = inbox.receiver.account;
+        let folder = FoundFolder {
+            key: folder,
+            ..inbox
+        };
+
         let (ids, unique_ids): (Vec<_>, ImportedMessages) = messages.iter().copied().unzip();
         administration.changed(count_import_withdrawal(store, account).await)?;
         forget_imported_messages(store, account, &unique_ids).await?;
         administration
-            .remove_listed(address, ids, Removal::Withdrawal)
+            .remove_found(folder, ids, Removal::Withdrawal)
             .await?;
         Ok(())
     }
@@ -194,11 +233,23 @@ impl Importer {
         unique_id: Uidl,
         received_at: UnixTime,
     ) -> AdminResult<ImportWriter> {
+        self.message_in(address, None, unique_id, received_at).await
+    }
+
+    /// Begins a message for a folder, or for the INBOX.
+    async fn message_in(
+        &self,
+        address: &Address,
+        folder: Option<FolderKey>,
+        unique_id: Uidl,
+        received_at: UnixTime,
+    ) -> AdminResult<ImportWriter> {
         let target = self.target(address).await?;
+        let folder = folder.unwrap_or(target.account.inbox());
         let now = self.administration.clock.wall();
         let latest = UnixTime::from_micros(now.as_micros() + MAX_FUTURE_MICROS);
         let received_at = received_at.min(latest);
-        if target.may_lose(received_at, now) {
+        if folder.is_inbox() && target.may_lose(received_at, now) {
             self.spare(address, received_at).await?;
         }
         let id = target.message_id(received_at, &unique_id);
@@ -207,7 +258,7 @@ impl Importer {
         Ok(ImportWriter::new(
             writer,
             address,
-            target.account.inbox(),
+            folder,
             unique_id,
             received_at,
         ))
@@ -238,6 +289,13 @@ impl Importer {
             return Err(AdministrationError::ConcurrentImport(address.clone()));
         }
         self.record_headers(account, &entries).await?;
+
+        let mut renumbered = Vec::new();
+        if !profile.awaits_import || opening == Opening::Now {
+            renumbered = self
+                .hand_over_uids(address, account, profile.awaits_import)
+                .await?;
+        }
         if profile.awaits_import && opening == Opening::Now {
             // It wins over another node that is just closing the mailbox, whose import is done.
             let change = Profile::AWAITS_IMPORT.set(false);
@@ -252,6 +310,7 @@ impl Importer {
             quota_usage,
             spared: self.spared(&profile, &entries).await?,
             is_open: !profile.awaits_import,
+            renumbered,
         })
     }
 

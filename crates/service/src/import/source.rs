@@ -1,9 +1,9 @@
 //! What a source tells about its messages before any of them is sent.
 
 use cassmail_formats::MessageDigest;
-use cassmail_mail::Uidl;
+use cassmail_mail::{Flags, FolderName, InternalDate, Uid, Uidl};
 use cassmail_pop3::client::ServerUrl;
-use cassmail_store::sets::ImportDigest;
+use cassmail_store::sets::{ImportDigest, OldNumbering};
 
 /// The list of a mailbox on another server, or in a file.
 #[derive(Debug, Clone, Default)]
@@ -25,6 +25,17 @@ pub struct OldMailbox {
     pub vanished: Option<Vanished>,
     /// What an administrator has decided about messages that a plan calls uncertain.
     pub reused_ids: Option<ReusedIds>,
+    /// The folder, if the source has flags and UIDs. None means the INBOX, as POP3 shows it.
+    pub folder: Option<OldFolder>,
+}
+
+/// A folder of a source.
+#[derive(Debug, Clone)]
+pub struct OldFolder {
+    /// Its name there.
+    pub name: FolderName,
+    /// None if its UIDs are not known.
+    pub numbering: Option<OldNumbering>,
 }
 
 /// A message of a source.
@@ -39,6 +50,12 @@ pub struct OldMessage {
     /// The digest of its text. An archive has it for each message; of an inbox only the header
     /// counts.
     pub digest: Option<MessageDigest>,
+    /// Its UID, if its folder has a numbering: below that UIDNEXT, and of no other message.
+    pub uid: Option<Uid>,
+    /// Its flags. They count only if the list names its folder.
+    pub flags: Flags,
+    /// Its INTERNALDATE, if that is known.
+    pub date: Option<InternalDate>,
 }
 
 /// What happens to imported messages that an inbox does not list.
@@ -83,6 +100,9 @@ impl From<Uidl> for OldMessage {
             former_id: None,
             file_name: None,
             digest: None,
+            uid: None,
+            flags: Flags::default(),
+            date: None,
         }
     }
 }

@@ -341,7 +341,7 @@ impl Logins {
         };
         let verdict = self.unless_revoked(verdict, read_at).await;
         if let Ok((user, _)) = &verdict {
-            self.login_days.note(user.id);
+            self.login_days.note(user.id, service);
         }
 
         let outcome = match &verdict {

@@ -143,6 +143,7 @@ impl FetchedMail {
                 Vanished::Keep
             }),
             reused_ids: Some(ReusedIds::Skip),
+            folder: None,
         };
         (old, places)
     }

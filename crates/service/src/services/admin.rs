@@ -33,6 +33,7 @@ pub(super) fn administration(shared: &SharedParts, options: &ServiceOptions) -> 
         last_logins: shared.last_logins.clone(),
         figures: Arc::default(),
         rates: options.smtp.rates,
+        serves_imap: options.serves_imap,
         import_targets: Arc::new(LookupCache::new(options.directory.cache_ttl)),
         activity: shared.activity.clone(),
         cap_ledger: Arc::default(),

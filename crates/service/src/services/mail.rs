@@ -18,7 +18,7 @@ use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::rate_limits::RateLimits;
 use crate::pop3::{Pop3Options, Pop3Service};
-use crate::smtp::{SmtpOptions, SmtpService};
+use crate::smtp::SmtpService;
 
 /// SMTP, POP3, IMAP and their logins, and sending to other servers.
 pub(super) struct MailServices {
@@ -65,7 +65,7 @@ impl MailServices {
                 signing,
             ))
         });
-        let smtp = smtp_service(shared, logins.clone(), signer.clone(), &options.smtp);
+        let smtp = smtp_service(shared, logins.clone(), signer.clone(), options);
 
         let outbound = match &options.outbound {
             Some(setup) if shared.store.queue().is_some() => {
@@ -124,7 +124,7 @@ fn smtp_service(
     shared: &SharedParts,
     logins: Arc<Logins>,
     signer: Option<Arc<MailSigner>>,
-    options: &SmtpOptions,
+    options: &ServiceOptions,
 ) -> Arc<SmtpService> {
     Arc::new(SmtpService {
         events: events(shared, Protocol::Smtp),
@@ -136,7 +136,7 @@ fn smtp_service(
         minter: shared.ids.clone(),
         clock: shared.clock.clone(),
         trusted_clock: shared.retention_worker.trusted_clock().clone(),
-        rates: RateLimits::new(options.rates),
+        rates: RateLimits::new(options.smtp.rates),
         session_counter: Arc::default(),
         outbound: OnceLock::new(),
         signer,
@@ -146,7 +146,8 @@ fn smtp_service(
             shared.clock.clone(),
         )),
         inbound: shared.inbound.clone(),
-        options: options.clone(),
+        serves_imap: options.serves_imap,
+        options: options.smtp.clone(),
     })
 }
 

@@ -269,10 +269,12 @@ impl SmtpService {
                 continue;
             };
             let style = self.directory.mark_style(&recipient.to, mailbox).await?;
-            let mark = if style == MarkStyle::Header {
-                Mark::Flag
-            } else {
-                Mark::Tag(target.tag())
+            let mark = match style {
+                MarkStyle::Header => Mark::Flag,
+                MarkStyle::Junk if self.prepare_junk(mailbox).await => Mark::Junk,
+                MarkStyle::Junk | MarkStyle::Subject | MarkStyle::Account(_) => {
+                    Mark::Tag(target.tag())
+                }
             };
             transaction.marks.insert(Some(mailbox), mark);
 

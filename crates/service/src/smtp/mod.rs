@@ -24,6 +24,7 @@ mod copies;
 mod forwards;
 mod future_release;
 mod header_end;
+mod junk;
 mod letter;
 mod message;
 mod message_state;
@@ -103,6 +104,8 @@ pub struct SmtpService {
     pub(crate) forwarder: Arc<Forwarder>,
     /// Checks incoming mail; none if that is off.
     pub(crate) inbound: Option<Arc<Inbound>>,
+    /// Whether IMAP is on in this process.
+    pub(crate) serves_imap: bool,
     pub(crate) options: SmtpOptions,
 }
 

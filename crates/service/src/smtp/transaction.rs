@@ -7,7 +7,7 @@ use cassmail_directory::{Destinations, Directory};
 use cassmail_headers::SurrogateSizer;
 use cassmail_mail::{
     AccountId, Address, Attributes, Delivery, MessageId, Needs, Owner, RcptOptions, RemoteDelivery,
-    ReversePath, TlsNeed, Uidl, UnixTime,
+    ReversePath, StandardFolder, TlsNeed, Uidl, UnixTime,
 };
 use cassmail_outbound::HeaderCopy;
 use cassmail_smtp::server::{Helo, Hop, Recipient, Sender};
@@ -58,12 +58,14 @@ pub(super) enum Mark {
     Flag,
     /// Also with this tag in its subject.
     Tag(&'static str),
+    /// With `X-Spam-Flag`, in the folder Junk.
+    Junk,
 }
 
 impl Mark {
     pub(super) fn tag(self) -> Option<&'static str> {
         match self {
-            Self::Flag => None,
+            Self::Flag | Self::Junk => None,
             Self::Tag(tag) => Some(tag),
         }
     }
@@ -314,7 +316,7 @@ impl Transaction {
                 received_at,
                 surrogate_size: None,
                 remote,
-                owners: owners(round, id),
+                owners: owners(round, id, self.mark_of(round.first())),
             }
         };
         rounds.iter().zip(self.ids()).map(delivery).collect()
@@ -328,9 +330,13 @@ impl Transaction {
 
 /// Gives each mailbox its own unique IDs: programs that poll several mailboxes keep one list of
 /// known IDs, and would skip the second copy.
-fn owners(round: &[RecipientCopy<'_>], id: MessageId) -> Vec<Owner> {
+fn owners(round: &[RecipientCopy<'_>], id: MessageId, mark: Option<Mark>) -> Vec<Owner> {
+    let folder_of = |account: AccountId| match mark {
+        Some(Mark::Junk) => StandardFolder::Junk.key(account),
+        Some(Mark::Flag | Mark::Tag(_)) | None => account.inbox(),
+    };
     let owner = |(number, (receiver, named)): (usize, &RecipientCopy<'_>)| Owner {
-        folder: receiver.account.inbox(),
+        folder: folder_of(receiver.account),
         recipient: named.cloned(),
         uidl: (number > 0).then(|| Uidl::of(id.separate_copy_id(receiver.account))),
         attributes: Attributes::of_new_mail(),

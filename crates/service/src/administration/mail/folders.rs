@@ -39,6 +39,11 @@ pub struct FolderReport {
 }
 
 impl Administration {
+    /// Whether IMAP is on in this process, so that users see their folders.
+    pub fn serves_imap(&self) -> bool {
+        self.serves_imap
+    }
+
     /// The folders of an account with their sizes, the INBOX first. A deleted folder is listed
     /// while its trash has mail.
     pub async fn folders(&self, address: &Address) -> AdminResult<Vec<FolderReport>> {

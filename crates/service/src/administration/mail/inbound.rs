@@ -69,6 +69,8 @@ pub enum Marked {
     Subject,
     /// It has only the header field.
     Header,
+    /// It goes to the folder Junk, if its owner uses IMAP.
+    Junk,
     /// It goes to this account.
     Account(Address),
 }
@@ -256,6 +258,7 @@ impl Administration {
             None => None,
             Some(MarkStyle::Subject) => Some(Marked::Subject),
             Some(MarkStyle::Header) => Some(Marked::Header),
+            Some(MarkStyle::Junk) => Some(Marked::Junk),
             // Without that account, marked mail stays in its mailbox, with the tag.
             Some(MarkStyle::Account(id)) => Some(match self.store.account(id).await? {
                 Some((profile, _)) => Marked::Account(profile.address),
@@ -270,6 +273,10 @@ impl Administration {
             None => None,
             Some(Marked::Subject) => Some(MarkStyle::Subject),
             Some(Marked::Header) => Some(MarkStyle::Header),
+            Some(Marked::Junk) => {
+                self.check_all_nodes_know(NewerSetting::JunkFolder).await?;
+                Some(MarkStyle::Junk)
+            }
             Some(Marked::Account(spam)) => {
                 Some(MarkStyle::Account(self.spam_account(scope, spam).await?))
             }

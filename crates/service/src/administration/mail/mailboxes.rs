@@ -189,17 +189,6 @@ impl Administration {
         self.remove_found(folder, ids, Removal::Permanent).await
     }
 
-    /// Removes messages of an INBOX; if one of them does not exist, removes none.
-    pub(crate) async fn remove_listed(
-        &self,
-        address: &Address,
-        ids: Vec<MessageId>,
-        removal: Removal<'_>,
-    ) -> AdminResult<usize> {
-        let inbox = self.open_path(address.into()).await?;
-        self.remove_found(inbox, ids, removal).await
-    }
-
     /// Removes messages; if one of them does not exist, removes none.
     pub(crate) async fn remove_found(
         &self,

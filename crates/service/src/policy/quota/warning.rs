@@ -178,7 +178,9 @@ impl SmtpService {
         };
         let page_url = self.user_page_url(&profile.address).await?;
         let is_early = usage.fullness() == Fullness::Ample;
-        let mut letter = letter(&profile.address, limits, used, deferred_bytes, page_url);
+        let uses_imap = self.logins.last_logins().uses_imap(account).await?;
+        let advice = advice(uses_imap, page_url);
+        let mut letter = letter(&profile.address, limits, used, deferred_bytes, advice);
         if is_early {
             "A new message did not fit into your mailbox".clone_into(&mut letter.subject);
         }
@@ -276,12 +278,26 @@ fn trace_event(id: MessageId, size: u64, author: Address, to: ResolvedRecipient)
     }))
 }
 
+/// The paragraphs that say how to make room.
+fn advice(uses_imap: bool, page_url: Option<&str>) -> String {
+    let remedy = if uses_imap {
+        "All folders count. Empty Trash and Junk in your mail program, and delete\n\
+         large messages, also in Sent. Or ask your administrator for more space."
+    } else {
+        "The usual cause is the setting \"Leave messages on the server\" of a mail\n\
+         program. Turn it off, or let the program remove messages from the server\n\
+         after some days. Or ask your administrator for more space."
+    };
+    let page = page_url.map_or_default(|url| format!("\n\nTo see how full it is now: {url}"));
+    format!("\n{remedy}{page}")
+}
+
 fn letter(
     address: &Address,
     limits: QuotaLimits,
     used: Usage,
     deferred_bytes: Option<u64>,
-    page_url: Option<&str>,
+    advice: String,
 ) -> Letter {
     let percent = limits.used_percent(used).min(100);
     let mut lines = vec![format!("Your mailbox {address} is {percent} % full.")];
@@ -303,14 +319,7 @@ fn letter(
         None | Some(0) => "A full mailbox gets no new mail.".to_owned(),
         Some(bytes) => format!("A new message of {} did not fit.", readable_size(bytes)),
     });
-    lines.push(
-        "\n\
-         The usual cause is the setting \"Leave messages on the server\" of a mail\n\
-         program. Turn it off, or let the program remove messages from the server\n\
-         after some days. Or ask your administrator for more space."
-            .to_owned(),
-    );
-    lines.extend(page_url.map(|url| format!("\nTo see how full it is now: {url}")));
+    lines.push(advice);
 
     Letter {
         subject: format!("Your mailbox is {percent} % full"),

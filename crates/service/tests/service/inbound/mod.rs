@@ -5,6 +5,7 @@ mod entries;
 mod faults;
 mod filter;
 mod forwards;
+mod junk;
 mod marks;
 mod properties;
 mod trace;
