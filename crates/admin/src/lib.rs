@@ -61,5 +61,6 @@ pub use public::{
 };
 pub use serve::{ServeError, bind_socket, serve_monitoring, serve_socket};
 pub use server::{AdminServices, administration, description, remote_administration, user_page};
+pub use status::node_reports::is_imap_served;
 pub use status::{StatusState, StatusWorker};
 pub use traffic::Traffic;

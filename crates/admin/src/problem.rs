@@ -148,6 +148,7 @@ impl From<AdministrationError> for Problem {
             | E::NoSuchAlias(_)
             | E::NoSuchMessage(..)
             | E::NoSuchFolder(..)
+            | E::UnlistedFolder(..)
             | E::NotInTrash(..)
             | E::NotInBackup(_)
             | E::NoSuchEntry(_)
@@ -175,6 +176,7 @@ impl From<AdministrationError> for Problem {
             | E::TooManySenders(..)
             | E::TooManyDeputies(..)
             | E::TooManyEntries(_)
+            | E::TooManyFolders(..)
             | E::CapReached(..)
             | E::TotalSizeReached(..) => conflict(Kind::TooMany),
             E::DeputyOfItself(_) | E::ForeignDeputy(_) => invalid(Some("to")),
@@ -199,9 +201,12 @@ impl From<AdministrationError> for Problem {
             E::ProxyAsRelay(_) => invalid(Some("network")),
             E::BadPassword(_) => invalid(Some("password")),
             E::BadHash(_) => invalid(Some("password_hash")),
-            E::OtherPasswordSource(_) | E::NoLdap(_) | E::OtherLdap(..) | E::NotConvertible(..) => {
-                conflict(Kind::Status)
-            }
+            E::ImapOff
+            | E::EarlyImport(_)
+            | E::OtherPasswordSource(_)
+            | E::NoLdap(_)
+            | E::OtherLdap(..)
+            | E::NotConvertible(..) => conflict(Kind::Status),
             E::NoService => invalid(Some("services")),
             E::NotEverywhere(_)
             | E::RemovalInCut(..)

@@ -1,7 +1,7 @@
 //! `/v1/mailboxes/{address}/import`: imports a mailbox of another server.
 //!
 //! Begin with the unique IDs of the old mailbox, send the messages that are missing, then end. An
-//! import that was interrupted is begun again.
+//! import that was interrupted is begun again. With folders, list them first, and begin each one.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,21 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::quota::QuotaUsageInfo;
-use super::{Endpoint, Upload};
+use super::{Endpoint, List, Upload};
+
+pub const FOLDERS: Endpoint<Address, Json<OldFolderListInfo>, Json<FolderListPlanInfo>> =
+    Endpoint::post("/v1/mailboxes/{address}/import/folders", Scope::MailWrite)
+        .summary("Gives a mailbox the folders and subscriptions of another server.")
+        .audited("began an import of folders into the mailbox of {0}")
+        .domain_in_path()
+        .lists_mailbox();
+
+pub const CHECK_FOLDERS: Endpoint<Address, Json<OldFolderListInfo>, List<PlannedFolderInfo>> =
+    Endpoint::post("/v1/mailboxes/{address}/import/check", Scope::MailWrite)
+        .summary("Says what the folders of another server become here, and changes nothing.")
+        .domain_in_path()
+        .lists_mailbox()
+        .changes_nothing();
 
 pub const BEGIN: Endpoint<Address, Json<OldMailboxInfo>, Json<ImportPlanInfo>> =
     Endpoint::post("/v1/mailboxes/{address}/import/begin", Scope::MailWrite)
@@ -57,6 +71,65 @@ pub struct OldMailboxInfo {
     pub vanished: Option<VanishedInfo>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reused_ids: Option<ReusedIdsInfo>,
+    /// The folder, also the INBOX, if flags and UIDs are imported. A list of folders comes first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<OldFolderInfo>,
+}
+
+/// A folder of another server.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = OldFolder)]
+pub struct OldFolderInfo {
+    /// Its name there, with `/` between the levels.
+    pub name: String,
+    /// Both this and `uid_next`, or neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uid_validity: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uid_next: Option<u32>,
+    /// The number of its messages. Of folders with one special use, the largest gets it.
+    #[serde(default)]
+    pub messages: usize,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = OldFolderList)]
+pub struct OldFolderListInfo {
+    /// The name of the source, the same in each run and for all of its folders.
+    pub source: String,
+    /// All folders, also the INBOX. Others that came from this source are removed, as long as the
+    /// account awaits its import.
+    pub folders: Vec<OldFolderInfo>,
+    #[serde(default)]
+    pub subscriptions: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vanished: Option<VanishedInfo>,
+    /// Whether the other server is no longer in use. An open mailbox takes its first list only
+    /// then.
+    #[serde(default)]
+    pub is_last: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = FolderListPlan)]
+pub struct FolderListPlanInfo {
+    /// Messages that were removed, since their folders are not listed.
+    pub removed: usize,
+    /// Messages whose folders are not listed either, but stay.
+    pub doubtful: usize,
+}
+
+/// What a folder becomes, in the order of the request.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = PlannedFolder)]
+pub struct PlannedFolderInfo {
+    /// The standard folder whose use it has, such as `Sent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub special_use: Option<String>,
+    /// Whether it has given UIDs here, so that it cannot get the old ones.
+    pub has_own_uids: bool,
 }
 
 /// What tells a message from others with the same unique ID.
@@ -73,6 +146,15 @@ pub struct OldMessageInfo {
     /// The unique ID that an import by an older version has given to it, if that differs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub former_uidl: Option<String>,
+    /// Its UID, if its folder has a UIDVALIDITY.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uid: Option<u32>,
+    /// Its flags, separated by spaces, if the list names its folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flags: Option<String>,
+    /// Its INTERNALDATE in seconds since 1970, if the list names its folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub date: Option<i64>,
 }
 
 /// What happens to imported messages that a whole list does not have, also to doubtful ones.
@@ -132,12 +214,21 @@ pub enum ImportStateInfo {
 }
 
 /// A message to import.
-#[derive(Serialize, Deserialize, IntoParams)]
+#[derive(Default, Serialize, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct ImportedMessageInfo {
     /// When the other server received it, in microseconds since 1970. Messages are listed by it.
     pub received_at: u64,
+    /// The name of its folder on the other server, if the import has listed folders.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+    /// With `folder`: its flags, separated by spaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flags: Option<String>,
+    /// With `folder`: its INTERNALDATE, in seconds since 1970; by default the time of receipt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub date: Option<i64>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -162,4 +253,17 @@ pub struct ImportReportInfo {
     pub spared: usize,
     /// Whether the owner can fetch mail.
     pub is_open: bool,
+    /// The usage of all folders, if others than the INBOX have mail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub all_folders: Option<AllFoldersInfo>,
+    /// The folders that could not get their old UIDs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub renumbered: Vec<String>,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[schema(as = AllFolders)]
+pub struct AllFoldersInfo {
+    pub messages: u64,
+    pub octets: u64,
 }

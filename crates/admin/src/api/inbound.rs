@@ -129,7 +129,7 @@ pub struct InboundStatusInfo {
     /// The last two labels of each block list.
     pub block_lists: Vec<String>,
     pub has_rspamd: bool,
-    /// The style of marks of the server: subject or header.
+    /// The style of marks of the server: subject, header or junk.
     pub marked: String,
     pub counts: InboundCountsInfo,
     /// What keeps mail from being checked.
@@ -190,7 +190,7 @@ pub enum EntryAccess {
 #[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = Marked)]
 pub struct MarkedInfo {
-    /// What applies: subject, header, or the address of the account that gets marked mail.
+    /// What applies: subject, header, junk, or the address of the account that gets marked mail.
     pub marked: String,
     /// Whether that is set on a level above.
     pub is_inherited: bool,
@@ -200,6 +200,6 @@ pub struct MarkedInfo {
 #[serde(deny_unknown_fields)]
 #[schema(as = MarkedRequest)]
 pub struct MarkedRequest {
-    /// subject, header, the address of an account in the same domain, or default.
+    /// subject, header, junk, the address of an account in the same domain, or default.
     pub marked: String,
 }

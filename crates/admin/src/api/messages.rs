@@ -125,7 +125,8 @@ pub struct RecipientsOutcome {
 }
 
 /// `failed`, `waiting` and `sent` are about other servers, `rejected` and `deferred` about this
-/// one. `accepted`: no more is known yet. `removed`: without being fetched.
+/// one. `accepted`: no more is known yet. `fetched` and `removed` mean with and without a fetch by
+/// POP3; fetches by IMAP are not recorded.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MessageOutcome {

@@ -34,6 +34,9 @@ pub struct StatusInfo {
     /// The hostname of this node.
     pub name: String,
     pub version: String,
+    /// Whether `imap.enabled` is set on this node.
+    #[serde(default)]
+    pub serves_imap: bool,
     /// Null if the server is not running.
     pub started_at: Option<u64>,
     /// Null until a large server has counted its accounts after a start.

@@ -71,6 +71,9 @@ pub struct TrafficBar {
     pub failed: u64,
     /// Messages that were completely sent by POP3.
     pub fetched: u64,
+    /// Messages of which IMAP has sent text, as often as it was asked for.
+    #[serde(default)]
+    pub fetched_by_imap: u64,
     /// Failed logins of users.
     pub failed_logins: u64,
 }

@@ -9,6 +9,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use maud::{Markup, html};
 
+use super::folders::Folder;
 use super::frame::{Failure, Outcome, Page, PageUser, Submission, Tab, go_to, path, query};
 use super::parts::{
     Column, ListQuery, PAGE_SIZE, Selection, Table, account_path, button_link, caution, count,
@@ -38,15 +39,12 @@ pub(super) fn page_of(address: &str, title: impl Into<String>) -> Page {
 }
 
 async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
+    let folder = Folder::of(&address, &list);
     let Json(mailbox) = user
-        .get(
-            &mailboxes::SHOW,
-            [&address],
-            &mailboxes::FolderQuery::inbox(),
-        )
+        .get(&mailboxes::SHOW, [&address], &folder.query())
         .await?;
     let wanted = Query(MailboxPage {
-        folder: None,
+        folder: folder.name.clone(),
         after: list.after(),
         limit: Some(PAGE_SIZE),
         order: Some(MessageOrder::Newest),
@@ -71,8 +69,7 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     let mut table = Table::new("Messages, the newest first", columns);
     for message in &messages {
         let (subject, from) = subject_and_author(&message.headers);
-        let link =
-            html! { a href=(path(&["mailboxes", &address, &message.id])) { bdi { (subject) } } };
+        let link = html! { a href=(folder.path(&path(&[&message.id]))) { bdi { (subject) } } };
         table.selectable_row(
             selection
                 .tick("id", &message.id)
@@ -87,37 +84,52 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     }
     let limit = mailbox.quota.as_ref().and_then(|quota| quota.limits.octets);
     let of = limit.map_or_default(|limit| format!(" of {}", size(limit)));
-    let filed = mailbox.all_folders.as_ref().map_or_default(|all| {
-        let messages = count(all.messages, "message");
-        format!(
-            " This is the INBOX; all folders have {messages}, {}.",
+    let own = format!(
+        "{}, {}",
+        count(mailbox.messages, "message"),
+        size(mailbox.octets)
+    );
+    let state = match &mailbox.all_folders {
+        None => format!("{own}{of}."),
+        Some(all) => format!(
+            "{own} in {}. All folders have {}, {}{of}.",
+            folder
+                .name
+                .as_deref()
+                .map_or("the INBOX", |_| "this folder"),
+            count(all.messages, "message"),
             size(all.octets)
-        )
-    });
+        ),
+    };
+
     let mut page = Page::new(
         Tab::Accounts,
         format!("Mailbox of {}", readable_name(&address)),
     );
-    if user.may(&accounts::SHOW) {
+    if let Some(name) = &folder.name {
+        page = page_of(&address, name);
+    } else if user.may(&accounts::SHOW) {
         page = page.below(account_path(&address), "Account");
     }
+    let folders = mailbox
+        .all_folders
+        .is_some()
+        .then(|| at(&address) + "/folders");
     let restore = user.offer(&restores::RESTORE, at(&address) + "/restore");
     let store = user.get(&store::SHOW, [], &()).await;
     let restore = restore.filter(|_| store.is_ok_and(|store| store.kind == "embedded"));
     let buttons = html! {
-        (button_link(Some(at(&address) + "/trash"), "Trash"))
+        (button_link(folders, "Folders"))
+        (button_link(Some(folder.path("/trash")), "Trash"))
         (button_link(restore, "Restore from a backup"))
     };
-    page.aside(buttons)
-        .state(format!(
-            "{}, {}{of}.{filed}",
-            count(mailbox.messages, "message"),
-            size(mailbox.octets)
-        ))
-        .show(html! {
-            (selection.around(&table.or(empty("No messages.", ""))))
-            (list.paging_of(&messages, |message| &message.id))
-        })
+    page.aside(buttons).state(state).show(html! {
+        (selection.around(&html! {
+            @if let Some(name) = &folder.name { input type="hidden" name="folder" value=(name); }
+            (table.or(empty("No messages.", "")))
+        }))
+        (list.paging_of(&messages, |message| &message.id))
+    })
 }
 
 /// What a list shows of the header of a message.
@@ -128,18 +140,22 @@ pub(super) fn subject_and_author(headers: &BTreeMap<String, String>) -> (String,
     (subject, html! { bdi { (from.unwrap_or_default()) } })
 }
 
-async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Outcome {
+async fn one(
+    user: PageUser,
+    Path((address, id)): Path<(String, String)>,
+    list: ListQuery,
+) -> Outcome {
+    let folder = Folder::of(&address, &list);
     let Json(shown) = user
-        .get(
-            &mailboxes::SHOW_HEADER,
-            [&address, &id],
-            &mailboxes::FolderQuery::inbox(),
-        )
+        .get(&mailboxes::SHOW_HEADER, [&address, &id], &folder.query())
         .await?;
-    let remove = query(&(at(&address) + "/remove"), &[("id", &id)]);
+    let remove = query(
+        &(at(&address) + "/remove"),
+        &[("id", &id), ("folder", folder.field())],
+    );
     // Most mail is older than the trace.
     let trace = user.get(&messages::SHOW, [&id], &()).await.ok();
-    let text = message_text::show(&user, &address, &id).await;
+    let text = message_text::show(&user, &folder, &id).await;
     let header = html! {
         @if shown.is_cut { (caution("Only the beginning of the header is shown.")) }
         pre.text { (shown.header) }
@@ -147,7 +163,7 @@ async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Out
     page_of(&address, "Message")
         .aside(html! {
             (button_link(trace.map(|_| path(&["messages", &id])), "Trace"))
-            a.button href=(path(&["mailboxes", &address, &id, "raw"])) download { "Download" }
+            a.button href=(folder.path(&path(&[&id, "raw"]))) download { "Download" }
             (button_link(user.offer(&mailboxes::REMOVE_MANY, remove), "Remove"))
         })
         .show(html! { (section("Text", text)) (section("Header", Ok(header))) })
@@ -157,13 +173,11 @@ async fn one(user: PageUser, Path((address, id)): Path<(String, String)>) -> Out
 async fn raw(
     user: PageUser,
     Path((address, id)): Path<(String, String)>,
+    list: ListQuery,
 ) -> Result<Response, Failure> {
+    let folder = Folder::of(&address, &list);
     let mut response = user
-        .get_raw(
-            &mailboxes::SHOW_RAW,
-            [&address, &id],
-            &mailboxes::FolderQuery::inbox(),
-        )
+        .get_raw(&mailboxes::SHOW_RAW, [&address, &id], &folder.query())
         .await?;
     let headers = response.headers_mut();
     let fields = [
@@ -181,10 +195,11 @@ async fn raw(
 
 async fn remove_form(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
     user.needs(&mailboxes::REMOVE_MANY)?;
+    let folder = Folder::of(&address, &list);
     let ids = list.fields.all("id");
     let title = format!("Remove {}", count(ids.len(), "message"));
     if ids.is_empty() {
-        let back = button_link(Some(at(&address)), "Back to the list");
+        let back = button_link(Some(folder.path("")), "Back to the list");
         return page_of(&address, title).show(empty(
             "No message is selected. Tick the boxes in the list first.",
             back,
@@ -193,24 +208,26 @@ async fn remove_form(user: PageUser, Path(address): Path<String>, list: ListQuer
     let form = user
         .own_form()
         .hidden("ids", &ids.join(" "))
+        .hidden("folder", folder.field())
         .text(caution(
             "What is removed cannot be fetched again. Other mailboxes keep their copies.",
         ))
         .confirmation(&format!("{title} for good"));
-    page_of(&address, &title).show(form.submit_removal(&title, &at(&address)))
+    page_of(&address, &title).show(form.submit_removal(&title, &folder.path("")))
 }
 
 async fn remove(Path(address): Path<String>, sent: Submission) -> Outcome {
     sent.check_confirmed()?;
+    let folder = Folder::named(&address, sent.form.text("folder"));
     let removal = Json(MessageRemoval {
-        folder: None,
+        folder: folder.name.clone(),
         ids: sent.form.words("ids"),
     });
     let Json(done) = sent
         .change(&mailboxes::REMOVE_MANY, [&address], &removal)
         .await?;
     go_to(
-        at(&address),
+        folder.path(""),
         format!("Removed {}.", count(done.removed, "message")),
     )
 }

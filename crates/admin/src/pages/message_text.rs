@@ -6,6 +6,7 @@ use cassmail_headers::PlainText;
 use futures_util::TryStreamExt as _;
 use maud::html;
 
+use super::folders::Folder;
 use super::frame::{PageUser, Shown};
 use super::parts::{caution, empty};
 use crate::api::mailboxes;
@@ -16,13 +17,9 @@ const OTHER_PARTS: &str = "HTML, attachments and forwarded messages are only in 
 
 /// The text comes from the call for downloads, so it needs the same permission, and leaves the same
 /// record in the audit log.
-pub(super) async fn show(user: &PageUser, address: &str, id: &str) -> Shown {
+pub(super) async fn show(user: &PageUser, folder: &Folder<'_>, id: &str) -> Shown {
     let download = user
-        .get_raw(
-            &mailboxes::SHOW_RAW,
-            [address, id],
-            &mailboxes::FolderQuery::inbox(),
-        )
+        .get_raw(&mailboxes::SHOW_RAW, [folder.address, id], &folder.query())
         .await?;
     let start = read_start(download.into_body()).await.map_err(|_| {
         let text = "the message cannot be read from the storage; the log says why";

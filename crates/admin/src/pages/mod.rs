@@ -15,6 +15,7 @@ mod administrators;
 mod aliases;
 mod domains;
 mod downloads;
+mod folders;
 mod frame;
 mod imports;
 mod login;
@@ -29,6 +30,7 @@ mod search;
 mod sessions;
 mod system;
 mod trash;
+mod trash_days;
 pub(crate) mod users;
 
 use std::net::IpAddr;
@@ -112,7 +114,9 @@ pub(crate) fn with_pages(api: Router, state: PageState) -> Router {
         .merge(rules::routes())
         .merge(imports::routes())
         .merge(mailboxes::routes())
+        .merge(folders::routes())
         .merge(trash::routes())
+        .merge(trash_days::routes())
         .merge(messages::routes())
         .merge(queue::routes())
         .merge(system::routes())

@@ -6,20 +6,21 @@ use axum::{Json, Router};
 use cassmail_mail::UnixTime;
 use maud::{Markup, html};
 
-use super::PageState;
+use super::folders::Folder;
 use super::frame::{Outcome, PageUser, Submission, go_to};
 use super::mailboxes::{at, page_of, subject_and_author};
 use super::parts::{
-    Column, ListQuery, PAGE_SIZE, Rows, Selection, Table, button_link, caution, count, domain_of,
-    empty, quiet, size,
+    Column, ListQuery, PAGE_SIZE, Selection, Table, button_link, caution, count, domain_of, empty,
+    size,
 };
-use crate::api::List;
+use super::{PageState, trash_days};
 use crate::api::trash::{self, RestoreQuery, TrashPage, TrashRestoreRequest, TrashSize};
+use crate::api::{List, mailboxes};
 use crate::problem::Problem;
 use crate::server::days::read_from;
 
 const FULL_MAILBOX: &str = "With them the mailbox is full: it takes no new mail until they are \
-                            fetched and removed, or its quota is raised.";
+                            removed, or its quota is raised.";
 
 pub(super) fn routes() -> Router<PageState> {
     Router::new()
@@ -31,8 +32,9 @@ pub(super) fn routes() -> Router<PageState> {
 }
 
 async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> Outcome {
+    let folder = Folder::of(&address, &list);
     let query = Query(TrashPage {
-        folder: None,
+        folder: folder.name.clone(),
         after: list.after(),
         limit: Some(PAGE_SIZE),
         headers: Some("from,subject".to_owned()),
@@ -84,11 +86,19 @@ async fn list(user: PageUser, Path(address): Path<String>, list: ListQuery) -> O
     let state = describe(&user, &address, total).await;
     let nothing = match total.messages {
         0 => "The trash is empty.",
-        _ => "These messages were removed from other folders than the INBOX.",
+        _ => "These messages were removed from other folders.",
     };
+    let folders = (total.messages > 0 && user.may(&mailboxes::LIST_FOLDERS))
+        .then(|| at(&address) + "/folders");
     let restore_all = may_restore.then(|| format!("{path}?all=yes"));
-    page_of(&address, "Trash")
-        .aside(button_link(restore_all, "Restore all"))
+    let title = folder
+        .name
+        .as_ref()
+        .map(|name| format!("Removed from {name}"));
+    page_of(&address, title.unwrap_or_else(|| "Trash".to_owned()))
+        .aside(
+            html! { (button_link(folders, "Folders")) (button_link(restore_all, "Restore all")) },
+        )
         .state(state)
         .show(html! {
             @if may_restore { (date_form(&path)) }
@@ -104,28 +114,8 @@ async fn describe(user: &PageUser, address: &str, total: TrashSize) -> Markup {
         .await;
     html! {
         @if total.messages > 0 { (count(total.messages, "message")) ", " (size(total.octets)) ". " }
-        @match setting.map(|setting| setting.days) {
-            Ok(0) => "The trash is off.",
-            Ok(days) => (kept_for(days)),
-            Err(_) => {}
-        }
+        @if let Ok(setting) = setting { (trash_days::in_words(setting.days)) }
     }
-}
-
-fn kept_for(days: u16) -> String {
-    format!(
-        "Mail that its owner removes is kept for {}.",
-        count(u64::from(days), "day")
-    )
-}
-
-/// Adds the days and the size of the trash to the settings of an account or a domain.
-pub(super) fn add_row(rows: &mut Rows, days: u16, total: Option<TrashSize>) {
-    let state = html! {
-        @if days == 0 { (quiet("Off")) } @else { (kept_for(days)) }
-        (size_hint(total))
-    };
-    rows.add("Trash", state, "");
 }
 
 /// A line for below the usage; empty if the trash is.
@@ -178,6 +168,7 @@ async fn restore_form(user: PageUser, Path(address): Path<String>, list: ListQue
     let effects = html! {
         "Mail programs will download " (count(preview.restored, "message")) ", "
         (size(preview.octets)) ", as new mail."
+        @if ids.is_empty() { " That counts all folders." }
         @if preview.present > 0 { " In the mailbox already: " (preview.present) "." }
         @if !preview.missing_keys.is_empty() {
             " Encrypted with a missing key: " (preview.missing_keys.len()) "."

@@ -19,10 +19,14 @@ const PROLOG: PreEscaped<&str> = PreEscaped(concat!(
 const TRUE: PreEscaped<&str> = PreEscaped("<true/>");
 
 impl ClientSettings {
-    /// The profile for an account; none if there is no port for POP3 or none for submission. It
-    /// has no password: the device asks for it.
+    /// The profile for an account, with IMAP if that is served; none if there is no port to fetch
+    /// mail or none for submission. It has no password: the device asks for it.
     pub fn apple_profile(&self, address: &Address) -> Option<String> {
-        let (pop3, submission) = (self.pop3.first()?, self.submission.first()?);
+        let (account_type, incoming) = match self.imap.first() {
+            Some(imap) => ("EmailTypeIMAP", imap),
+            None => ("EmailTypePOP", self.pop3.first()?),
+        };
+        let submission = self.submission.first()?;
         let address = address.to_string();
         let profile = html! {
             (PROLOG)
@@ -31,10 +35,10 @@ impl ClientSettings {
                 key { "PayloadContent" }
                 array { dict {
                     (self.payload_keys("com.apple.mail.managed", &address))
-                    (text("EmailAccountType", "EmailTypePOP"))
+                    (text("EmailAccountType", account_type))
                     (text("EmailAccountDescription", &address))
                     (text("EmailAddress", &address))
-                    (self.server_keys("Incoming", *pop3, &address))
+                    (self.server_keys("Incoming", *incoming, &address))
                     (self.server_keys("Outgoing", *submission, &address))
                     key { "OutgoingPasswordSameAsIncomingPassword" } (TRUE)
                 } }
@@ -44,9 +48,12 @@ impl ClientSettings {
     }
 
     /// The keys that every payload has. Its identifier is the same at each download, so that a new
-    /// profile replaces the one that is installed.
+    /// profile replaces the one that is installed. One for IMAP must not replace one for POP3,
+    /// whose mail may exist only on the device.
     fn payload_keys(&self, kind: &str, address: &str) -> Markup {
-        let uuid = uuid_of(&format!("{kind} {} {address}", self.hostname.canonical()));
+        let hostname = self.hostname.canonical();
+        let protocol = if self.imap.is_empty() { "" } else { " imap" };
+        let uuid = uuid_of(&format!("{kind} {hostname} {address}{protocol}"));
         html! {
             (text("PayloadType", kind))
             key { "PayloadVersion" } integer { "1" }
@@ -101,9 +108,9 @@ mod tests {
     fn a_profile_has_the_best_ports_and_no_password() {
         let profile = profile("ann@here.example");
         for part in [
-            "<key>EmailAccountType</key><string>EmailTypePOP</string>",
+            "<key>EmailAccountType</key><string>EmailTypeIMAP</string>",
             "<key>IncomingMailServerHostName</key><string>mx.here.example</string>",
-            "<key>IncomingMailServerPortNumber</key><integer>995</integer>",
+            "<key>IncomingMailServerPortNumber</key><integer>993</integer>",
             "<key>OutgoingMailServerPortNumber</key><integer>465</integer>",
             "<key>OutgoingMailServerUseSSL</key><true/>",
             "<key>OutgoingMailServerUsername</key><string>ann@here.example</string>",
@@ -111,6 +118,19 @@ mod tests {
             assert!(profile.contains(part), "{part} in {profile}");
         }
         assert!(!profile.contains("<key>IncomingPassword</key>"));
+    }
+
+    #[test]
+    fn a_profile_for_imap_does_not_replace_one_for_pop3() {
+        let mut settings = ClientSettings::for_tests();
+        settings.imap.clear();
+        let address = "ann@here.example";
+        let for_pop3 = settings.apple_profile(&address.parse().unwrap()).unwrap();
+        assert!(for_pop3.contains("EmailTypePOP") && for_pop3.contains("<integer>995<"));
+
+        let identifier = uuid_of(&format!("Configuration mx.here.example {address}"));
+        assert!(for_pop3.contains(&identifier));
+        assert!(!profile(address).contains(&identifier));
     }
 
     #[test]

@@ -13,12 +13,13 @@ const PATHS: [&str; 2] = [
     "/.well-known/autoconfig/mail/config-v1.1.xml",
 ];
 
-/// The routes; none if there is no port for POP3 or none for submission.
+/// The routes; none if there is no port to fetch mail or none for submission.
 ///
 /// The mail program fills in address and domain. So the file is the same for every request: it
 /// shows neither accounts nor domains, and needs no store.
 pub(super) fn routes(settings: &ClientSettings) -> Router {
-    if settings.pop3.is_empty() || settings.submission.is_empty() {
+    let has_incoming = !settings.imap.is_empty() || !settings.pop3.is_empty();
+    if !has_incoming || settings.submission.is_empty() {
         return Router::new();
     }
     let kind = [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
@@ -36,6 +37,9 @@ impl ClientSettings {
                 emailProvider id=(self.hostname.canonical()) {
                     domain { "%EMAILDOMAIN%" }
                     displayName { "%EMAILDOMAIN%" }
+                    @for port in &self.imap {
+                        incomingServer type="imap" { (self.server_elements(*port)) }
+                    }
                     @for port in &self.pop3 {
                         incomingServer type="pop3" { (self.server_elements(*port)) }
                     }

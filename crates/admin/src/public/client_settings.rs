@@ -19,7 +19,9 @@ pub struct PublicPort {
 pub struct ClientSettings {
     /// The name of the server, which its certificate has.
     pub hostname: Domain,
-    /// The ports for POP3, the best one first. Ports without TLS are never offered.
+    /// The ports for IMAP, the best one first. Ports without TLS are never offered.
+    pub imap: Vec<ClientPort>,
+    /// The ports for POP3, the best one first.
     pub pop3: Vec<ClientPort>,
     /// The ports for submission, the best one first.
     pub submission: Vec<ClientPort>,
@@ -53,6 +55,7 @@ impl ClientSettings {
             found.map(|port| port.number)
         };
         SrvPorts {
+            imaps: implicit(&self.imap),
             pop3s: implicit(&self.pop3),
             submissions: implicit(&self.submission),
         }
@@ -82,6 +85,7 @@ impl ClientSettings {
         };
         Self {
             hostname: "mx.here.example".parse().unwrap(),
+            imap: ports(993, 143),
             pop3: ports(995, 110),
             submission: ports(465, 587),
         }

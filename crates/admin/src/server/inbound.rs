@@ -179,11 +179,12 @@ async fn show_marked<At: ScopePath>(api: Api, call: Call<At, ()>) -> ApiResult<J
 
 async fn set_marked<At: ScopePath>(api: Api, call: Call<At, Json<MarkedRequest>>) -> ApiResult<()> {
     let scope = call.at.scope();
-    let expected = "expected subject, header, default, or the address of an account";
+    let expected = "expected subject, header, junk, default, or the address of an account";
     let marked = match call.input.marked.as_str() {
         "default" if scope != RulesScope::Server => None,
         "subject" | "default" => Some(Marked::Subject),
         "header" => Some(Marked::Header),
+        "junk" => Some(Marked::Junk),
         other => {
             let account = other
                 .parse()
@@ -204,6 +205,7 @@ fn name_of(marked: Marked) -> String {
     match marked {
         Marked::Subject => "subject".to_owned(),
         Marked::Header => "header".to_owned(),
+        Marked::Junk => "junk".to_owned(),
         Marked::Account(address) => address.to_string(),
     }
 }

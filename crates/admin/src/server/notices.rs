@@ -1,4 +1,4 @@
-//! `/v1/notices`: sends a test notice, and says what became of it.
+//! `/v1/notices`: shows who gets notices, sends a test notice, and says what became of it.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use cassmail_service::Letter;
 use futures_util::future::join_all;
 
 use super::{Api, ApiResult, Call, Routes};
-use crate::api::notices::{NoticeOutcome, NoticeRecipient, NoticeTest, TEST};
+use crate::api::notices::{NoticeOutcome, NoticeRecipient, NoticeSetting, NoticeTest, SHOW, TEST};
 
 /// The time between two polls for the reply of another server.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -18,7 +18,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_POLLS: usize = 100;
 
 pub(super) fn serve(routes: Routes) -> Routes {
-    routes.serve(TEST, test)
+    routes.serve(SHOW, show).serve(TEST, test)
+}
+
+async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<NoticeSetting>> {
+    let routes = api.notices.routes().await?;
+    let usable = routes.usable.iter().map(|route| route.address.to_string());
+    let in_words = |(address, reason): &(Address, &str)| (address.to_string(), reason.to_string());
+    Ok(Json(NoticeSetting {
+        to: usable.collect(),
+        unusable: routes.unusable.iter().map(in_words).collect(),
+    }))
 }
 
 async fn test(api: Api, _: Call<(), ()>) -> ApiResult<Json<NoticeTest>> {

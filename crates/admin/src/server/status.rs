@@ -48,6 +48,7 @@ async fn show(api: Api, _: Call<(), ()>) -> ApiResult<Json<StatusInfo>> {
         flow: Some(flow),
         name: machine.hostname,
         version: env!("CARGO_PKG_VERSION").to_owned(),
+        serves_imap: api.administration.serves_imap(),
         started_at: api.monitoring.status.started_at.get().copied(),
         counts: survey::counts(&api),
         free_disk_bytes: machine.free_disk_bytes,

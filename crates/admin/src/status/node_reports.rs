@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use cassmail_service::UnreadableReport;
-use cassmail_store::Health;
 use cassmail_store::directory::DomainAccess;
 use cassmail_store::sets::ItemSet;
+use cassmail_store::{Health, Store, StoreResult};
 use serde::{Deserialize, Serialize};
 
 use super::blocked_logins::{self, Orders};
@@ -37,6 +37,7 @@ const CLEANUP_SECONDS: u64 = 600;
 /// The state of a node. Times are in seconds since 1970, by the [clock of the cluster](corrected).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent states")]
 pub(crate) struct NodeReport {
     pub(crate) at: u64,
     /// As in `/v1/nodes`.
@@ -46,6 +47,7 @@ pub(crate) struct NodeReport {
     pub(crate) version: String,
     pub(crate) started_at: Option<u64>,
     pub(crate) drained: bool,
+    pub(crate) serves_imap: bool,
     pub(crate) has_wrong_clock: bool,
     pub(crate) queued: Option<u64>,
     pub(crate) taken_over: Vec<String>,
@@ -81,6 +83,7 @@ impl NodeReport {
                 .get()
                 .map(|at| corrected(api, *at)),
             drained: api.monitoring.drained.load(Ordering::Relaxed),
+            serves_imap: api.administration.serves_imap(),
             queued: api
                 .queue
                 .as_ref()
@@ -140,6 +143,16 @@ pub(crate) async fn of_other_nodes(api: &Api) -> ApiResult<Vec<NodeReport>> {
         return Ok(Vec::new());
     }
     Ok(read(api).await?.0)
+}
+
+/// Whether the nodes of a cluster serve IMAP: by their reports, or while none runs, by whether any
+/// has ever done so.
+pub async fn is_imap_served(store: &dyn Store) -> StoreResult<bool> {
+    let reports: BTreeMap<_, NodeReport> = ItemSet::NodeReports.all(store).await?;
+    match store.folders() {
+        Some(folders) if reports.is_empty() => folders.has_served_imap().await,
+        _ => Ok(reports.values().any(|report| report.serves_imap)),
+    }
 }
 
 /// The current reports of other nodes, and the keys of obsolete ones.

@@ -87,6 +87,7 @@ fn totals(api: &Api) -> Counts {
         ("sent", attempts(DeliveryResult::Sent)),
         ("failed", attempts(DeliveryResult::Rejected)),
         ("fetched", metrics.pop3_retrieved_total.get()),
+        ("fetched_by_imap", metrics.imap_fetched_total.get()),
         ("failed_logins", Protocol::ALL.iter().map(failed).sum()),
     ];
     let mut totals: Counts = named.map(|(name, count)| (name.to_owned(), count)).into();
@@ -203,6 +204,7 @@ fn bar(counts: &Counts) -> TrafficBar {
         sent: count("sent"),
         failed: count("failed"),
         fetched: count("fetched"),
+        fetched_by_imap: count("fetched_by_imap"),
         failed_logins: count("failed_logins"),
     }
 }

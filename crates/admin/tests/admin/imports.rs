@@ -29,7 +29,10 @@ async fn a_mailbox_is_imported_message_by_message() {
         .unwrap();
     let add = async |unique_id: &str, text: &'static str| {
         let at = ["bob@here.example", unique_id];
-        let parameters = ImportedMessageInfo { received_at: TIME };
+        let parameters = ImportedMessageInfo {
+            received_at: TIME,
+            ..ImportedMessageInfo::default()
+        };
         uploads.send(&ADD, at, parameters, Body::from(text)).await
     };
     let mut add = add;
@@ -118,4 +121,50 @@ async fn a_message_that_is_removed_during_an_export_is_named_and_the_export_cont
             ExportEvent::MailboxFailed { .. }
         ]
     ));
+}
+
+#[tokio::test]
+async fn folders_and_uids_that_contradict_themselves_are_refused() {
+    let api = TestApi::with_accounts().await;
+    let inbox = json!({ "name": "INBOX", "uid_validity": 7, "uid_next": 5 });
+    for folders in [
+        json!([inbox, { "name": "inbox" }]),
+        json!([{ "name": "a", "uid_validity": 7 }]),
+        json!([{ "name": "a", "uid_validity": 0, "uid_next": 1 }]),
+        json!([{ "name": "a//b" }]),
+    ] {
+        let list = json!({ "source": "old", "folders": folders });
+        api.post(&format!("{IMPORT}/folders"), &list)
+            .await
+            .problem(422);
+    }
+
+    for [first, second] in [[1, 1], [1, 5], [0, 1]] {
+        let details = json!([{ "uid": first }, { "uid": second }]);
+        let list = json!({ "uidls": ["a", "b"], "details": details, "folder": inbox });
+        api.post(&format!("{IMPORT}/begin"), &list)
+            .await
+            .problem(422);
+    }
+}
+
+#[tokio::test]
+async fn a_folder_takes_mail_only_after_a_list_has_named_it() {
+    let api = TestApi::with_accounts().await;
+    let folder = json!({ "name": "Work" });
+    let (begin, messages) = (
+        format!("{IMPORT}/begin"),
+        json!({ "uidls": ["a"], "folder": folder }),
+    );
+    api.post(&begin, &messages).await.problem(404);
+
+    let list = json!({ "source": "old", "folders": [folder], "is_last": true });
+    api.post(&format!("{IMPORT}/check"), &list).await.json();
+    api.post(&begin, &messages).await.problem(404);
+
+    api.post(&format!("{IMPORT}/folders"), &list).await.json();
+    assert_eq!(
+        api.post(&begin, &messages).await.json()["messages"],
+        json!(["missing"])
+    );
 }

@@ -23,6 +23,7 @@ fn open() -> PublicPort {
     PublicPort {
         client_settings: Arc::new(ClientSettings {
             hostname: "mx.here.example".parse().unwrap(),
+            imap: vec![port(993, PortSecurity::ImplicitTls)],
             pop3: vec![
                 port(995, PortSecurity::ImplicitTls),
                 port(110, PortSecurity::StartTls),
@@ -98,6 +99,7 @@ async fn autoconfig_has_the_real_ports_with_the_best_one_first() {
         )
     };
     let servers = [
+        server("incomingServer", "imap", 993, "SSL"),
         server("incomingServer", "pop3", 995, "SSL"),
         server("incomingServer", "pop3", 110, "STARTTLS"),
         server("outgoingServer", "smtp", 1465, "SSL"),
@@ -144,7 +146,7 @@ async fn autoconfig_is_not_served_in_clear() {
 async fn optional_records_are_recommended_and_in_the_zone_file() {
     let api = TestApi::with_public_port("").await;
     let states = states(&api).await;
-    assert_eq!(states[1..], ["recommended"; 4]);
+    assert_eq!(states[1..], ["recommended"; 5]);
     let zone = api
         .get("/v1/domains/here.example/records/zone")
         .await
@@ -155,7 +157,8 @@ async fn optional_records_are_recommended_and_in_the_zone_file() {
         "here.example. IN MX 10 mx.here.example.",
         "autoconfig.here.example. IN CNAME mx.here.example.",
         "mta-sts.here.example. IN CNAME mx.here.example.",
-        "_pop3s._tcp.here.example. IN SRV 0 1 995 mx.here.example.",
+        "_imaps._tcp.here.example. IN SRV 0 1 993 mx.here.example.",
+        "_pop3s._tcp.here.example. IN SRV 10 1 995 mx.here.example.",
         "_submissions._tcp.here.example. IN SRV 0 1 1465 mx.here.example.",
     ];
     assert_eq!(records, expected);
@@ -167,11 +170,12 @@ async fn optional_records_with_the_same_effect_are_present() {
     let api = TestApi::with_public_port(
         "autoconfig.here.example CNAME mx.here.example.
          mta-sts.here.example A 192.0.2.1
-         _pop3s._tcp.here.example SRV 10 5 995 mx.here.example.
+         _imaps._tcp.here.example SRV 0 1 993 mx.here.example.
+         _pop3s._tcp.here.example SRV 20 5 995 mx.here.example.
          _submissions._tcp.here.example SRV 0 1 1465 mx.here.example.",
     )
     .await;
-    assert_eq!(states(&api).await, ["present"; 5]);
+    assert_eq!(states(&api).await, ["present"; 6]);
 }
 
 #[tokio::test]
@@ -185,6 +189,7 @@ async fn optional_records_that_are_wrong_or_unknown_need_no_attention() {
     .await;
     let expected = [
         "present",
+        "recommended",
         "recommended",
         "recommended",
         "recommended",

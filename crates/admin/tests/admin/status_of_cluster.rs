@@ -47,7 +47,7 @@ async fn traffic_is_added_up_over_nodes_and_restarts_until_it_leaves_the_period(
     api.metrics.pop3_retrieved(3);
     let total = json!({
         "received": 2, "marked": 0, "rejected": 0, "sent": 0, "fetched": 3, "failed_logins": 2,
-        "failed": 0,
+        "failed": 0, "fetched_by_imap": 0,
     });
     for (period, bars) in [("hour", 60), ("day", 96), ("week", 84), ("month", 31)] {
         let shown = history(&api, period).await;

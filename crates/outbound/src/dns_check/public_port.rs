@@ -11,6 +11,8 @@ use crate::OwnStsPolicy;
 /// The ports with TLS from the first byte; none if there is no such listener.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SrvPorts {
+    /// The port for IMAP (RFC 6186 3.2).
+    pub imaps: Option<u16>,
     /// The port for POP3 (RFC 6186 3.3).
     pub pop3s: Option<u16>,
     /// The port for submission (RFC 8314 5.1).
@@ -22,10 +24,18 @@ impl DnsCheck {
     /// cache.
     pub async fn optional_records(&self, domain: &Domain, ports: SrvPorts) -> Vec<DnsRecord> {
         let domain = domain.canonical();
-        let services = [("_pop3s", ports.pop3s), ("_submissions", ports.submissions)];
-        let services = services.into_iter().filter_map(|(service, port)| {
-            Some(self.service(format!("{service}._tcp.{domain}"), port?))
-        });
+        // Mail programs prefer the protocol with the lower number (RFC 6186 3.4).
+        let pop3_priority = if ports.imaps.is_some() { 10 } else { 0 };
+        let services = [
+            ("_imaps", ports.imaps, 0),
+            ("_pop3s", ports.pop3s, pop3_priority),
+            ("_submissions", ports.submissions, 0),
+        ];
+        let services = services
+            .into_iter()
+            .filter_map(|(service, port, priority)| {
+                Some(self.service(format!("{service}._tcp.{domain}"), port?, priority))
+            });
         let (autoconfig, policy_host, services) = tokio::join!(
             self.web_name(
                 format!("autoconfig.{domain}"),
@@ -73,7 +83,7 @@ impl DnsCheck {
     }
 
     /// The SRV record for a port of this server. Priority and weight are up to the administrator.
-    async fn service(&self, name: String, port: u16) -> DnsRecord {
+    async fn service(&self, name: String, port: u16, priority: u16) -> DnsRecord {
         let purpose = "lets mail programs find this port";
         let answer = self.resolver().records(&name, RecordKind::Service).await;
         let record = match answer.result {
@@ -84,7 +94,7 @@ impl DnsCheck {
         let is_present = record.found.iter().any(|value| value.ends_with(&end));
         record
             .present_if(is_present)
-            .with_value(format!("0 1{end}"))
+            .with_value(format!("{priority} 1{end}"))
     }
 }
 

@@ -20,6 +20,11 @@ impl ClientRole {
     }
 }
 
+const IMAP: [ClientRole; 2] = [
+    ClientRole::new(Role::Imaps, 993, PortSecurity::ImplicitTls),
+    ClientRole::new(Role::Imap, 143, PortSecurity::StartTls),
+];
+
 const POP3: [ClientRole; 2] = [
     ClientRole::new(Role::Pop3s, 995, PortSecurity::ImplicitTls),
     ClientRole::new(Role::Pop3, 110, PortSecurity::StartTls),
@@ -58,6 +63,7 @@ pub(crate) fn client_settings(
     };
     ClientSettings {
         hostname: settings::hostname(settings),
+        imap: ports(if settings.imap.enabled { &IMAP } else { &[] }),
         pop3: ports(&POP3),
         submission: ports(&SUBMISSION),
     }

@@ -16,7 +16,7 @@ use crate::pages::parts::{
     size, usage, vacation_state,
 };
 use crate::pages::queue::release_button;
-use crate::pages::{rules, trash};
+use crate::pages::{rules, trash_days};
 
 pub(super) async fn show(user: PageUser, Path(address): Path<String>) -> Outcome {
     let Json(shown) = user.get(&overviews::OF_ACCOUNT, [&address], &()).await?;
@@ -116,7 +116,7 @@ async fn mailbox(user: &PageUser, shown: &AccountOverview) -> Shown {
         address,
         (account.retention.as_ref(), account.retention_mode),
     );
-    trash::add_row(&mut rows, shown.trash_days, shown.row.trash);
+    trash_days::add_row_of_account(&mut rows, user, address, shown.trash_days, shown.row.trash);
     let aliases = shown.aliases.iter().map(|alias| {
         html! { a href=(alias_path(&alias.address)) { (readable_name(&alias.address)) } }
     });

@@ -14,7 +14,7 @@ use crate::pages::overview::own_attention;
 use crate::pages::parts::{
     Rows, button_link, count, figures, joined, link_if, number, quiet, readable_name, size,
 };
-use crate::pages::{rules, trash};
+use crate::pages::{rules, trash_days};
 
 pub(super) async fn show(user: PageUser, Path(name): Path<String>) -> Outcome {
     let (domain, tag) = read(&user, &name).await?;
@@ -174,14 +174,8 @@ async fn settings(
         name,
         (domain.retention.as_ref(), domain.retention_mode),
     );
-    let Json(setting) = user
-        .get(&crate::api::trash::SHOW_OF_DOMAIN, [name], &())
-        .await?;
-    trash::add_row(
-        &mut rows,
-        setting.days,
-        counted.and_then(|counted| counted.trash),
-    );
+    let trashed = counted.and_then(|counted| counted.trash);
+    trash_days::add_row_of_domain(&mut rows, user, name, trashed).await?;
     rules::add_sending_limits(&mut rows, user, name).await?;
     if user.may(&accounts::LIST) {
         rules::add_incoming(&mut rows, name);

@@ -89,7 +89,7 @@ fn summary(user: &PageUser, trace: &MessageTrace, queued: usize) -> Markup {
                 (user.time(events::seconds(event)))
                 @if let Some(source) = &event.source { ", from " (source) } "."
             }
-            None if mailboxes > 0 => "No fetch is recorded.",
+            None if mailboxes > 0 => "No fetch by POP3 is recorded; those by IMAP never are.",
             None => {}
         }
     }
@@ -176,7 +176,11 @@ fn places(user: &PageUser, trace: &MessageTrace) -> Markup {
             continue;
         };
         let state = if place.filed {
-            html! { "stored in a folder" }
+            link_if(
+                user.may(&mailboxes::LIST_FOLDERS),
+                &path(&["mailboxes", address, "folders"]),
+                "stored in a folder",
+            )
         } else if place.is_there {
             link_if(
                 user.may(&mailboxes::SHOW_HEADER),

@@ -35,7 +35,7 @@ fn words(outcome: MessageOutcome) -> &'static str {
         MessageOutcome::Rejected => "Rejected",
         MessageOutcome::Deferred => "Rejected for now",
         MessageOutcome::Waiting => "Waiting",
-        MessageOutcome::Removed => "Removed unread",
+        MessageOutcome::Removed => "Removed",
         MessageOutcome::Accepted => "Accepted",
         MessageOutcome::Delivered => "Delivered",
         MessageOutcome::Fetched => "Fetched",
@@ -49,7 +49,7 @@ fn outcome(user: &PageUser, message: &MessageRow) -> Markup {
         .outcomes
         .first()
         .map_or(MessageOutcome::Accepted, |group| group.outcome);
-    let is_trouble = worst < MessageOutcome::Accepted;
+    let is_trouble = worst < MessageOutcome::Removed;
     let text = match words(worst) {
         text if is_trouble && message.outcomes.len() > 1 => {
             format!("Partly {}", text.to_lowercase())

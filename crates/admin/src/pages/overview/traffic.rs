@@ -25,13 +25,14 @@ const PERIODS: [(Period, &str, &str, &str); 4] = [
 /// The name, the class and the value of a row.
 type Track = (&'static str, &'static str, fn(&TrafficBar) -> u64);
 
-const TRACKS: [Track; 7] = [
+const TRACKS: [Track; 8] = [
     ("Received", "received", |bar| bar.received),
     ("Of these marked", "marked", |bar| bar.marked),
     ("Rejected", "rejected", |bar| bar.rejected),
     ("Sent", "sent", |bar| bar.sent),
     ("Failed", "rejected", |bar| bar.failed),
-    ("Fetched", "fetched", |bar| bar.fetched),
+    ("POP3 fetches", "fetched", |bar| bar.fetched),
+    ("IMAP fetches", "imap", |bar| bar.fetched_by_imap),
     ("Failed logins", "failed", |bar| bar.failed_logins),
 ];
 
@@ -97,8 +98,8 @@ fn track((name, class, value): Track, history: &TrafficHistory, bar: &str) -> Ma
         let _ = write!(shape, "M{place}1 {HEIGHT}v-{height}h8V{HEIGHT}z");
     }
     html! {
-        // A server that marks nothing needs no row for it.
-        @if class != "marked" || total > 0 {
+        // A server that marks nothing, or serves no IMAP, needs no row for it.
+        @if !matches!(class, "marked" | "imap") || total > 0 {
             li.(class) {
                 span { span.key {} (name) }
                 strong { (number(total)) }

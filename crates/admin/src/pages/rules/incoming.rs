@@ -93,6 +93,7 @@ fn style_words(style: &str) -> String {
     match style {
         "subject" => "Gets a tag in its subject, and the header X-Spam-Flag".to_owned(),
         "header" => "Gets only the header X-Spam-Flag".to_owned(),
+        "junk" => "Goes to the folder Junk; without IMAP, gets a tag in its subject".to_owned(),
         account => format!("Goes to {}", readable_name(account)),
     }
 }
@@ -211,7 +212,7 @@ pub(super) async fn marked_form(user: PageUser, list: ListQuery) -> Outcome {
     } else {
         &tagged.shown.marked
     };
-    let mut choices: Vec<_> = ["subject", "header"]
+    let mut choices: Vec<_> = ["subject", "header", "junk"]
         .map(|style| Choice::new(style, style_words(style), own == style))
         .into();
     let account = if own.contains('@') { own } else { "" };

@@ -6,6 +6,7 @@ mod blocked_logins;
 mod certificates;
 mod cluster;
 mod incoming;
+mod notices;
 mod relays;
 mod server;
 
@@ -24,6 +25,7 @@ pub(super) fn routes() -> Router<PageState> {
         .route("/nodes/drain", post(server::drain))
         .route("/nodes/reload", post(server::reload))
         .route("/nodes/renew", post(certificates::renew))
+        .route("/nodes/test-notice", post(notices::test))
         .route("/nodes/check", post(server::check))
         .route("/nodes/backup", get(backups::form).post(backups::back_up))
         .route(

@@ -3,7 +3,7 @@
 use axum::Json;
 use maud::{Markup, html};
 
-use super::{certificates, data_centers};
+use super::{certificates, data_centers, notices};
 use crate::api::jobs::{self, JobOutcome};
 use crate::api::nodes::{self, DrainRequest};
 use crate::api::status::{self, StatusInfo};
@@ -14,6 +14,7 @@ use crate::pages::frame::{Outcome, Page, PageUser, Shown, Submission, Tab};
 use crate::pages::parts::{
     Column, Rows, Table, button_link, count, quiet, section, sentence, size,
 };
+use crate::pages::trash_days;
 
 pub(super) async fn show(user: PageUser) -> Outcome {
     let Json(status) = user.get(&status::SHOW, [], &()).await?;
@@ -26,13 +27,17 @@ pub(super) async fn show(user: PageUser) -> Outcome {
     } else {
         status.name.clone()
     };
+
+    let mut rows = this_node(&user, &status, &store);
+    notices::add_row(&mut rows, &user).await;
+    trash_days::add_row_of_server(&mut rows, &user).await;
     Page::new(Tab::Server, "Server")
         .state(status.sentence.clone() + &promise)
         .show(html! {
         @if store.cluster.is_some() {
             (section("Cluster", cluster.map(|cluster| data_centers(&user, &cluster))))
         }
-        (this_node(&user, &status, &store).titled(&title))
+        (rows.titled(&title))
         div #jobs { (section("Jobs", job_table(&user).await)) }
         div #certificates { (section("Certificates", certificates::table(&user).await)) }
         })
@@ -73,6 +78,12 @@ fn this_node(user: &PageUser, status: &StatusInfo, store: &StoreInfo) -> Rows {
         state,
         html! { @if user.may(&nodes::DRAIN) { (drain) } },
     );
+    let imap = if status.serves_imap {
+        html! { "On" }
+    } else {
+        quiet("Off; the setting imap.enabled turns it on")
+    };
+    rows.add("IMAP", imap, "");
     let check = store
         .cluster
         .is_none()

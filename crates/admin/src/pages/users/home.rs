@@ -30,6 +30,9 @@ pub(super) async fn show(user: User) -> Outcome {
     Page::new(Tab::None, "Your mailbox")
         .state(html! { (fullness(&row.account)) @if let Some(text) = deletion { " " (text) } })
         .show(html! {
+            @if matches!(row.account.fullness.as_deref(), Some("nearly_full" | "full")) {
+                (caution(how_to_make_room(services.administration.serves_imap())))
+            }
             @if !row.may_send {
                 (caution("You cannot send to other servers now. Ask your administrator."))
             }
@@ -43,12 +46,23 @@ fn fullness(account: &AccountInfo) -> Markup {
     html! {
         @if account.fullness.as_deref() == Some("full") {
             span.bad { "Your mailbox is full and rejects new mail." }
-            " Let your mail program delete mail from the server."
         } @else if let Some(percent) = percent_full(account) {
             "Your mailbox is " (percent) " % full."
         } @else if let Some(used) = &account.used {
             "Your mailbox has " (count(used.messages, "message")) "."
         }
+    }
+}
+
+fn how_to_make_room(serves_imap: bool) -> Markup {
+    html! {
+        @if serves_imap {
+            "To make room, delete large messages in " a href="/folders" { "your largest folders" }
+            ", and then empty Trash and Junk. With POP3, let"
+        } @else {
+            "To make room, let"
+        }
+        " your mail program delete mail from the server. Or ask your administrator for more space."
     }
 }
 
@@ -61,7 +75,12 @@ fn deletion(limits: RetentionLimits) -> Option<String> {
     let above = [messages, limits.octets.map(size)].into_iter().flatten();
     let above = above.map(|limit| format!("when there is more than {limit}"));
     let conditions: Vec<_> = age.into_iter().chain(above).collect();
-    (!conditions.is_empty()).then(|| format!("Old mail is deleted {}.", conditions.join(", or ")))
+    (!conditions.is_empty()).then(|| {
+        format!(
+            "Old mail in the inbox is deleted {}.",
+            conditions.join(", or ")
+        )
+    })
 }
 
 async fn mail(user: &User, account: &AccountInfo) -> Result<Rows, Problem> {
@@ -69,6 +88,14 @@ async fn mail(user: &User, account: &AccountInfo) -> Result<Rows, Problem> {
     rows.add("In use", usage(account), "");
 
     let administration = &user.site.services.administration;
+    if administration.serves_imap() {
+        let name = "Folders";
+        rows.add(
+            name,
+            quiet("The size of each"),
+            show_button(name, "/folders"),
+        );
+    }
     if let days @ 1.. = administration
         .trash_days_of(user.session.address.domain())
         .await?

@@ -12,13 +12,21 @@ use crate::public::{APPLE_PROFILE_TYPE, ClientPort};
 
 pub(super) async fn show(user: User) -> Outcome {
     let settings = &user.site.options.client_settings;
+    let has_imap = !settings.imap.is_empty();
     let has_profile = settings.apple_profile(&user.session.address).is_some();
     page_below_home("Settings for mail programs")
         .state("Use your password or, better, an app password for each device.")
         .show(html! {
-            (section("Incoming mail (POP3)", Ok(server(&user, &settings.pop3))))
+            @if has_imap {
+                (section("Incoming mail (IMAP)", Ok(server(&user, &settings.imap))))
+            } @else {
+                (section("Incoming mail (POP3)", Ok(server(&user, &settings.pop3))))
+            }
             (section("Outgoing mail (SMTP)", Ok(server(&user, &settings.submission))))
             @if has_profile { (section("iPhone, iPad and Mac", Ok(profile_offer()))) }
+            @if has_imap && !settings.pop3.is_empty() {
+                (section("For programs without IMAP: POP3", Ok(server(&user, &settings.pop3))))
+            }
         })
 }
 

@@ -7,6 +7,7 @@
 mod app_passwords;
 mod dispatch;
 mod filtered_mail;
+mod folders;
 mod forwarding;
 mod home;
 mod login;
@@ -64,6 +65,7 @@ pub(crate) fn routes(
         .route("/login", get(login::show).post(login::log_in))
         .route("/logout", post(login::log_out))
         .route("/", page(home::show))
+        .route("/folders", page(folders::show))
         .route("/mail-programs", page(mail_programs::show))
         .route("/mail.mobileconfig", get(mail_programs::apple_profile))
         .route("/password", page(password::show))

@@ -20,9 +20,13 @@ use crate::problem::Problem;
 pub(super) const PATH: &str = "/senders";
 
 /// The styles of marks that users can choose, as the API and as they call them.
-const MARK_STYLES: [(&str, &str); 2] = [
+const MARK_STYLES: [(&str, &str); 3] = [
     ("subject", "Gets a tag in its subject"),
     ("header", "Gets only the hidden header X-Spam-Flag"),
+    (
+        "junk",
+        "Goes to the folder Junk; without IMAP, gets a tag in its subject",
+    ),
 ];
 
 pub(super) async fn show(user: User) -> Outcome {

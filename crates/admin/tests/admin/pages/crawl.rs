@@ -32,7 +32,7 @@ impl Crawl {
             let page = browser.load(&path).await;
             if page.status != 200 || !page.problem().is_empty() {
                 crawl.faults.push(format!("{from} leads to {page}"));
-            } else if !path.ends_with("/raw") && !page.answer.kind.starts_with("text/csv") {
+            } else if !path.contains("/raw") && !page.answer.kind.starts_with("text/csv") {
                 check_structure(&page);
             }
             if is_customer && page.answer.text.contains(RIVAL) {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use axum::http::Method;
 use cassmail_faulty_store::{At, InjectedFault, Verb};
 use cassmail_mail::{
     AccountId, Address, Clock as _, IdMinter, MessageId, NodeId, ReversePath, UnixTime,
@@ -64,6 +65,21 @@ impl TestApi {
             "{path}: {shown:?}"
         );
         shown.status == 200
+    }
+
+    /// Puts a message into a new folder of bob, whose name needs no escapes in a URL.
+    pub(super) async fn file_mail(&self, folder: &str, text: &str) {
+        const IMPORT: &str = "/v1/mailboxes/bob%40here.example/import";
+        let folders = json!({ "source": "old", "folders": [{ "name": folder }], "is_last": true });
+        self.create(&format!("{IMPORT}/folders"), folders).await;
+
+        let path = format!("{IMPORT}/messages/1?received_at=1600000000000000&folder={folder}");
+        assert!(
+            self.send(Method::PUT, &path, text)
+                .await
+                .status
+                .is_success()
+        );
     }
 
     pub(super) async fn add_alias(&self, address: &str, targets: &[&str]) {
@@ -254,6 +270,7 @@ pub(super) async fn with_everything() -> TestApi {
 async fn add_mail(api: &TestApi, bob: &str, rival: &str) {
     let message = deliver(api, 1, "From: ann@far.example\r\nSubject: Hello\r\n\r\n").await;
     deliver(api, 0, "Subject: Older than the trace\r\n\r\n").await;
+    api.file_mail("Bills", "Subject: Filed\r\n\r\n").await;
     api.set(&format!("{BOB}/quota"), json!({ "messages": "1" }))
         .await;
     api.shown(&format!("{BOB}/quota")).await;

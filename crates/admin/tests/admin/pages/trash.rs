@@ -186,3 +186,31 @@ async fn mail_that_has_outlasted_its_day_is_said_to_wait_for_the_downtime() {
     api.clock.advance(Duration::from_hours(365 * 24));
     api.alice().await.open(&path).await.shows("plus downtime");
 }
+
+#[tokio::test]
+async fn the_days_of_the_server_and_of_a_domain_are_changed() {
+    const DOMAIN: &str = "/domains/here.example/trash";
+    let api = with_accounts().await;
+    let mut browser = api.alice().await;
+    let days_of_domain = async || api.shown(&format!("/v1{DOMAIN}")).await["days"].clone();
+
+    browser
+        .change("/nodes/trash", "Save", &[("days", "14")])
+        .await;
+    browser.change(DOMAIN, "Save", &[("days", "0")]).await;
+    assert_eq!(days_of_domain().await, 0);
+
+    browser.change(DOMAIN, "Save", &[("days", "")]).await;
+    assert_eq!(days_of_domain().await, 14);
+
+    for wrong in ["two weeks", "366"] {
+        let refused = browser.submit(DOMAIN, "Save", &[("days", wrong)]).await;
+        assert_eq!(refused.wrong_fields(), ["days"], "{wrong}");
+    }
+
+    let account = browser.open("/accounts/bob%40here.example").await;
+    browser
+        .follow(&account, "Open: Trash")
+        .await
+        .shows("kept for 14 days");
+}

@@ -17,7 +17,7 @@ const TARGETS: &str = "
         fields.append(box.name, box.value);
         return `${form.getAttribute('action')}?${new URLSearchParams(fields)}`;
     }));
-    return [...links, ...buttons].filter(path => !path.endsWith('/raw'));";
+    return [...links, ...buttons].filter(path => !path.includes('/raw'));";
 
 /// A path without what only tells rows apart, such as `/accounts/*/quota`.
 pub(super) fn kind(path: &str) -> String {

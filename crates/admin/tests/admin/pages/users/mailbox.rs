@@ -21,6 +21,26 @@ async fn the_first_page_says_how_full_the_mailbox_is() {
 }
 
 #[tokio::test]
+async fn a_full_mailbox_leads_to_its_largest_folders() {
+    let api = with_accounts().await;
+    deliver(&api, 1, "ten octets").await;
+    api.file_mail("Bills", "Subject: a longer message\r\n\r\n")
+        .await;
+    let mut bob = api.bob().await;
+    bob.open("/").await.lacks("To make room");
+
+    api.set(&format!("{BOB}/quota"), json!({ "messages": "2" }))
+        .await;
+    let home = bob.open("/").await;
+    let rows = bob.follow(&home, "your largest folders").await.rows();
+
+    assert!(
+        rows[0].starts_with("Bills") && rows[1].starts_with("INBOX"),
+        "{rows:?}"
+    );
+}
+
+#[tokio::test]
 async fn the_first_page_says_how_long_mail_stays_only_if_it_is_really_deleted() {
     for (mode, is_said) in [(RetentionMode::Remove, true), (RetentionMode::Off, false)] {
         let api = TestApi::with_store_control(FakeStoreControl {
@@ -33,7 +53,7 @@ async fn the_first_page_says_how_long_mail_stays_only_if_it_is_really_deleted() 
             .await;
         let text = api.bob().await.open("/").await.text();
         assert_eq!(
-            text.contains("Old mail is deleted after 90 days."),
+            text.contains("Old mail in the inbox is deleted after 90 days."),
             is_said,
             "{text}"
         );
@@ -60,11 +80,10 @@ async fn the_settings_for_mail_programs_are_shown_and_offered_as_a_profile() {
         .map(|one| one.text())
         .collect();
     let (server, name) = ("mx.here.example", "bob@here.example");
-    let incoming = [server, "995 with SSL/TLS", "110 with STARTTLS", name];
-    assert_eq!(
-        values,
-        [&incoming[..], &[server, "1465 with SSL/TLS", name]].concat()
-    );
+    let imap = [server, "993 with SSL/TLS", name];
+    let outgoing = [server, "1465 with SSL/TLS", name];
+    let pop3 = [server, "995 with SSL/TLS", "110 with STARTTLS", name];
+    assert_eq!(values, [&imap[..], &outgoing, &pop3].concat());
     let profile = bob.follow(&page, "Download profile").await.answer;
     assert_eq!(profile.kind, "application/x-apple-aspen-config");
     assert!(
