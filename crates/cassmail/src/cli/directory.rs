@@ -70,7 +70,7 @@ pub(crate) enum DomainCommand {
         /// no longer
         #[arg(long, value_name = "URL")]
         old_server: Option<OldServer>,
-        /// How marked mail looks: subject, header, an account that gets it, or default
+        /// How marked mail looks: subject, header, junk, an account that gets it, or default
         #[arg(long, value_name = "STYLE")]
         marked: Option<String>,
         /// What its users may change themselves, on the public port; at first: on
@@ -284,7 +284,7 @@ pub(crate) enum AccountCommand {
         /// off: refuse logins, but keep receiving mail; on: allow them again
         #[arg(long, value_name = "SWITCH")]
         logins: Option<Switch>,
-        /// How marked mail looks: subject, header, an account that gets it, or default
+        /// How marked mail looks: subject, header, junk, an account that gets it, or default
         #[arg(long, value_name = "STYLE")]
         marked: Option<String>,
     },

@@ -27,7 +27,8 @@ pub(crate) enum InboundCommand {
     Remove(EntryArgs),
     /// Show and change how marked mail looks
     Marked {
-        /// subject: with a tag; header: only X-Spam-Flag; an account that gets it; default: inherit
+        /// subject: with a tag; header: only X-Spam-Flag; junk: in the folder Junk; an account that
+        /// gets it; default: inherit
         style: Option<String>,
         /// The account or domain whose mail is meant; without it, all mail
         #[arg(long = "for", value_name = "ACCOUNT|DOMAIN")]

@@ -60,7 +60,7 @@ pub(crate) use trash::TrashCommand;
 /// name begins like that of no other command.
 pub(crate) const OWNER_PROCESS_COMMAND: &str = "internal-store-owner";
 
-/// Mail server: receives and sends by SMTP, stores, delivers by POP3.
+/// Mail server: receives and sends by SMTP, stores, and serves mail by IMAP and POP3.
 #[derive(Debug, Parser)]
 #[command(name = "cassmail", version, after_help = HELP)]
 pub(crate) struct Cli {
@@ -130,7 +130,7 @@ pub(crate) enum Command {
     Relay(RelayCommand),
     /// Show whether mail flows, figures about the server, and what needs attention
     Status(StatusArgs),
-    /// Show how much mail all nodes have received, rejected, sent and delivered by POP3
+    /// Show how much mail all nodes have received, rejected, sent, and served by IMAP and POP3
     Traffic(TrafficArgs),
     /// List background jobs: name, last run, outcome, result, next run
     Jobs(JsonArgs),

@@ -41,6 +41,7 @@ pub(crate) struct MailboxSelection {
 /// An import.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("source").required(true).args(["from", "maildir", "mbox"]))]
+#[expect(clippy::struct_excessive_bools, reason = "switches of a command")]
 pub(crate) struct ImportArgs {
     #[command(flatten)]
     pub(crate) selection: MailboxSelection,
@@ -51,6 +52,13 @@ pub(crate) struct ImportArgs {
     /// before the @, and %d its domain
     #[arg(long, value_name = "DIR")]
     pub(crate) maildir: Option<PathBuf>,
+    /// Import all folders of the Maildir, with flags, keywords, dates, subscriptions and UIDs, so
+    /// that IMAP clients download nothing again. Needs imap.enabled
+    #[arg(long, requires = "maildir", conflicts_with_all = ["folder", "from", "mbox"])]
+    pub(crate) folders: bool,
+    /// With --folders: only say what cannot be kept, and change nothing
+    #[arg(long, requires = "folders", conflicts_with_all = ["is_final", "folder", "from", "mbox"])]
+    pub(crate) check: bool,
     /// Import this folder of the Maildir instead of its inbox, such as .Archive
     ///
     /// Mail programs have never seen its messages by POP3, and download them as new ones.

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use cassmail_config::Settings;
@@ -13,11 +13,13 @@ use cassmail_server::print;
 use cassmail_service::unique_ids;
 
 use super::files::FileMailbox;
+use super::folder_tree::{FolderDirectory, FolderTree, inbox_directory};
 use super::from_server::ServerListing;
 use super::maildir::{self, NewFiles, NoMaildir};
 use super::mbox::{self, Deleted};
 use super::old_server::OldServer;
 use super::selection::{MovingAccount, check_path, filled_path};
+use super::{imap_details, links};
 use crate::cli::ImportArgs;
 
 /// Where the files of mailboxes are, and how to read them.
@@ -32,7 +34,10 @@ pub(super) struct FileSource<'a> {
 /// Files by their format. The paths have variables.
 #[derive(Clone, Copy)]
 enum Files<'a> {
+    /// The inbox of a Maildir.
     Maildir(&'a Path),
+    /// All folders of a Maildir.
+    Folders(&'a Path),
     /// A folder besides the inbox.
     Folder(&'a Path, &'a str),
     Mbox(&'a Path),
@@ -50,16 +55,20 @@ impl<'a> FileSource<'a> {
     ) -> Outcome<Self> {
         let files = match (&args.maildir, &args.folder, &args.mbox) {
             (Some(path), Some(folder), _) => Files::Folder(path, folder),
+            (Some(path), None, _) if args.folders => Files::Folders(path),
             (Some(path), None, _) => Files::Maildir(path),
             (None, _, path) => Files::Mbox(path.as_deref().unwrap_or(Path::new(""))),
         };
-        let (Files::Maildir(path) | Files::Folder(path, _) | Files::Mbox(path)) = files;
+        let (Files::Maildir(path)
+        | Files::Folders(path)
+        | Files::Folder(path, _)
+        | Files::Mbox(path)) = files;
         check_path(path, &args.selection)?;
         let format = args.uidl_format.as_deref().map(str::parse).transpose();
         let mut source = Self {
             files,
             format: format.map_err(Failure::failed)?,
-            new_files: if args.is_final {
+            new_files: if args.is_final || args.check {
                 NewFiles::Now
             } else {
                 NewFiles::Later
@@ -76,37 +85,60 @@ impl<'a> FileSource<'a> {
         Ok(source)
     }
 
-    /// Finds the messages of an account.
+    /// Finds the messages of an account; with `--folders`, those of its inbox.
     pub(super) fn mailbox(&self, account: &MovingAccount) -> Outcome<FileMailbox> {
-        let MovingAccount {
-            address,
-            old_address,
-        } = account;
+        let old_address = &account.old_address;
         let mailbox = match self.files {
             Files::Maildir(path) => {
-                let format = self.format.clone().unwrap_or_default();
-                maildir::read_inbox(&filled_path(path, old_address)?, &format, self.new_files)
+                let path = source_path(path, old_address)?;
+                self.inbox(&path).map(|mut mailbox| {
+                    mailbox.remarks.splice(..0, maildir::other_folders(&path));
+                    mailbox
+                })
             }
+            Files::Folders(path) => self.inbox(&inbox_directory(&source_path(path, old_address)?)),
             Files::Folder(path, name) => {
-                maildir::read_folder(&filled_path(path, old_address)?, name)
+                maildir::read_folder(&source_path(path, old_address)?, name)
             }
             Files::Mbox(path) => mbox::read(
-                &filled_path(path, old_address)?,
+                &source_path(path, old_address)?,
                 self.format.as_ref(),
                 self.deleted,
             ),
         };
-        mailbox.map_err(|error| {
-            let cause = error.downcast_ref::<io::Error>();
-            let is_missing = cause.is_some_and(|cause| cause.kind() == io::ErrorKind::NotFound);
-            if !is_missing && !error.is::<NoMaildir>() {
-                return Failure::failed(error);
-            }
-            Failure::failed(anyhow!(
-                "{error:#}; check the path, or if this account never got mail: cassmail mailbox \
-                 open {address}"
-            ))
-        })
+        mailbox.map_err(|error| failure_for(account, error))
+    }
+
+    /// Finds the folders of an account; none without `--folders`.
+    pub(super) fn folder_tree(&self, account: &MovingAccount) -> Outcome<Option<FolderTree>> {
+        let Files::Folders(path) = self.files else {
+            return Ok(None);
+        };
+        let tree = FolderTree::read(&source_path(path, &account.old_address)?);
+        tree.map(Some).map_err(|error| failure_for(account, error))
+    }
+
+    /// Finds the messages of one of these folders, with what IMAP clients know of them.
+    pub(super) fn folder(
+        &self,
+        tree: &FolderTree,
+        folder: &FolderDirectory,
+    ) -> Outcome<FileMailbox> {
+        let mailbox = if folder.name.is_inbox() && maildir::is_maildir(&folder.path) {
+            self.inbox(&folder.path)
+        } else {
+            imap_details::list_files(&folder.path)
+        };
+        let mut mailbox = mailbox.map_err(Failure::failed)?;
+
+        imap_details::add(&mut mailbox, folder).map_err(Failure::failed)?;
+        mailbox.list.source.clone_from(&tree.source);
+        Ok(mailbox)
+    }
+
+    fn inbox(&self, path: &Path) -> anyhow::Result<FileMailbox> {
+        let format = self.format.clone().unwrap_or_default();
+        maildir::read_inbox(path, &format, self.new_files)
     }
 
     /// Chooses the format that gives the unique IDs of the running old server. The first mailbox
@@ -160,4 +192,24 @@ impl<'a> FileSource<'a> {
             url.host
         )))
     }
+}
+
+/// The path of the files of an account.
+fn source_path(path: &Path, address: &str) -> Outcome<PathBuf> {
+    let path = filled_path(path, address)?;
+    links::check_owners(&path).map_err(Failure::failed)?;
+    Ok(path)
+}
+
+/// Adds advice to an error that says that the files of an account are not there.
+fn failure_for(account: &MovingAccount, error: anyhow::Error) -> Failure {
+    let cause = error.downcast_ref::<io::Error>();
+    let is_missing = cause.is_some_and(|cause| cause.kind() == io::ErrorKind::NotFound);
+    if !is_missing && !error.is::<NoMaildir>() {
+        return Failure::failed(error);
+    }
+    Failure::failed(anyhow!(
+        "{error:#}; check the path, or if this account never got mail: cassmail mailbox open {}",
+        account.address
+    ))
 }

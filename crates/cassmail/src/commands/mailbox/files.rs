@@ -9,6 +9,7 @@ use std::sync::Arc;
 use cassmail_mail::Uidl;
 use cassmail_server::print::messages;
 
+use super::links::resolve_within;
 use super::message_file::MessageFile;
 use super::run::SourceList;
 
@@ -20,6 +21,8 @@ pub(super) struct FileMailbox {
     pub(super) left_out: usize,
     /// Remarks about the mailbox for the administrator.
     pub(super) remarks: Vec<String>,
+    /// Remarks about what IMAP clients know, and an import cannot keep.
+    pub(super) losses: Vec<String>,
 }
 
 /// Where the messages of a list are, in its order.
@@ -52,7 +55,9 @@ impl MessageFiles {
         match self {
             Self::Maildir(folder, files) => {
                 let path = folder.join(&files[place]);
-                MessageFile::open(&path).map_err(|error| {
+                let message =
+                    resolve_within(folder, &path).and_then(|path| MessageFile::open(&path));
+                message.map_err(|error| {
                     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
                 })
             }

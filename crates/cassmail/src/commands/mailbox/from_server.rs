@@ -87,7 +87,7 @@ impl<'c> UploadSink<'c> {
     /// Ends the import after the session.
     pub(super) async fn end(self, opens: bool) -> Result<ImportSummary, Failure> {
         match self.import {
-            Some(import) => import.end(opens).await,
+            Some(import) => self.destination.end(import.finish().await?, opens).await,
             None => Err(Failure::failed(anyhow::anyhow!(
                 "the old server sent no list"
             ))),

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::anyhow;
+use axum::Json;
 use cassmail_admin::Client;
+use cassmail_admin::api::imports::FOLDERS;
 use cassmail_config::Settings;
 use cassmail_server::exit::{Failure, Outcome};
+use cassmail_server::print;
 use cassmail_service::{ServerDigests, ServerImport};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, Semaphore};
@@ -14,12 +17,14 @@ use tokio::sync::{Mutex, Semaphore};
 use super::file_source::FileSource;
 use super::files::{FileMailbox, changed_ids};
 use super::from_server::UploadSink;
+use super::import_check;
 use super::import_report::{Imported, Report};
 use super::old_server::OldServer;
-use super::run::{Destination, MailboxImport};
+use super::run::{Destination, MailboxImport, MessageResults};
 use super::selection::{MovingAccount, moving_accounts};
 use super::upload::UploadConnections;
 use crate::cli::{ImportArgs, Vanished};
+use crate::commands::api::refused;
 
 /// Number of mailboxes that are imported at the same time without `--parallel`. Many providers
 /// limit connections. Files are read one after the other in any case, while the server stores what
@@ -62,6 +67,17 @@ pub(super) async fn import(client: &Client, settings: &Settings, args: &ImportAr
         )),
         None => Source::Files(FileSource::find(args, settings, &accounts).await?),
     };
+    match &source {
+        Source::Files(files) if args.check => {
+            return import_check::check(client, files, &args.selection, &accounts).await;
+        }
+        Source::Server(_) if settings.imap.enabled => print::remark(
+            "POP3 shows only the INBOX, without flags; folders need --maildir with --folders, or \
+             imapsync",
+        ),
+        Source::Files(_) | Source::Server(_) => {}
+    }
+
     let run = &Run {
         source,
         is_final: args.is_final,
@@ -101,8 +117,38 @@ impl Run<'_> {
         &self,
         source: &FileSource<'_>,
         account: &MovingAccount,
-        mut destination: Destination<'_>,
+        destination: Destination<'_>,
     ) -> Imported {
+        let mut results = MessageResults::default();
+        let mut remarks = Vec::new();
+        if let Some(tree) = source.folder_tree(account)? {
+            let client = destination.connections.client;
+            let folders = Json(tree.info(destination.vanished, self.is_final));
+            let plan = client.ask(&FOLDERS, [destination.address], folders).await;
+            let Json(plan) = plan.map_err(refused)?;
+            results.removed = plan.removed;
+            results.doubtful = plan.doubtful;
+            remarks.extend_from_slice(&tree.losses);
+
+            for folder in &tree.folders {
+                let list = || source.folder(&tree, folder);
+                let (of_folder, notes) = self.import_list(list, destination).await?;
+                results.add(of_folder);
+                remarks.extend(notes.iter().map(|note| format!("{}: {note}", folder.name)));
+            }
+        } else {
+            let list = || source.mailbox(account);
+            (results, remarks) = self.import_list(list, destination).await?;
+        }
+        Ok((destination.end(results, self.is_final).await?, remarks))
+    }
+
+    /// Lists the files of one folder when there is room for that in memory, and imports them.
+    async fn import_list(
+        &self,
+        list_files: impl FnOnce() -> Outcome<FileMailbox>,
+        mut destination: Destination<'_>,
+    ) -> Outcome<(MessageResults, Vec<String>)> {
         let listing = self.listing.lock().await;
         // Waits for a free permit first: without one, the list would only occupy memory.
         drop(self.listed_messages.acquire().await);
@@ -110,8 +156,10 @@ impl Run<'_> {
             mut list,
             files,
             left_out,
-            remarks,
-        } = source.mailbox(account)?;
+            mut remarks,
+            losses,
+        } = list_files()?;
+        remarks.extend(losses);
         let size = u32::try_from(list.messages.len()).unwrap_or(u32::MAX);
         let permits = self
             .listed_messages
@@ -149,11 +197,11 @@ impl Run<'_> {
                 Err(error) => import.leave_out(place, error.to_string()),
             }
         }
-        let mut summary = import.end(self.is_final && unreadable.is_empty()).await?;
-        summary.totals.read += left_out + unreadable.len();
-        summary.totals.left_out += left_out + unreadable.len();
-        summary.failed.extend(unreadable.into_values());
-        Ok((summary, remarks))
+        let mut results = import.finish().await?;
+        results.totals.read += left_out + unreadable.len();
+        results.totals.left_out += left_out + unreadable.len();
+        results.failed.extend(unreadable.into_values());
+        Ok((results, remarks))
     }
 
     async fn import_from_server(

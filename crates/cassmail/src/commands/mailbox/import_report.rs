@@ -43,28 +43,28 @@ impl<'a> Report<'a> {
                 return print::remark(format!("{address}: {}", failure.reason()));
             }
         };
+        let ImportSummary { results, report } = &summary;
+        let all_folders = report.all_folders.filter(|_| self.args.folders);
+        let messages = all_folders.map_or(report.messages, |all| all.messages);
+        let octets = all_folders.map_or(report.octets, |all| all.octets);
+
         self.mailboxes += 1;
-        self.totals.add(summary.totals);
-        self.removed += summary.removed;
-        self.octets += summary.report.octets;
-        self.closed += u64::from(!summary.report.is_open);
-        let is_complete = summary.failed.is_empty()
-            && summary.uncertain.is_empty()
-            && summary.totals.is_balanced();
-        let stays_closed = self.args.is_final && !summary.report.is_open;
-        self.failures += u64::from(!is_complete || stays_closed);
-        for (unique_id, why) in &summary.failed {
+        self.totals.add(results.totals);
+        self.removed += results.removed;
+        self.octets += octets;
+        self.closed += u64::from(!report.is_open);
+        let stays_closed = self.args.is_final && !report.is_open;
+        self.failures += u64::from(!results.is_complete() || stays_closed);
+
+        for (unique_id, why) in &results.failed {
             print::remark(format!("{address}: message {unique_id}: {why}"));
         }
         for line in remarks.into_iter().chain(open_decisions(address, &summary)) {
             print::remark(format!("{address}: {line}"));
         }
         if self.args.selection.address.is_some() {
-            let total = print::count(summary.report.messages, "message", "messages");
-            print::data(format!(
-                "{address} has {total}, {}",
-                size(summary.report.octets)
-            ));
+            let total = print::count(messages, "message", "messages");
+            print::data(format!("{address} has {total}, {}", size(octets)));
         }
     }
 
@@ -121,41 +121,46 @@ fn balance(totals: Totals) -> String {
 
 /// The lines about a mailbox that need a decision of the administrator.
 fn open_decisions(address: &str, summary: &ImportSummary) -> Vec<String> {
-    let report = &summary.report;
+    let ImportSummary { results, report } = summary;
     let mut lines = Vec::new();
-    if !summary.totals.is_balanced() {
+    if !results.totals.is_balanced() {
         lines.push(format!(
             "{}; the others were not received",
-            balance(summary.totals)
+            balance(results.totals)
         ));
     }
-    if let Some(first) = summary.renamed.first() {
+    if let Some(first) = results.renamed.first() {
         lines.push(format!(
             "{} with a unique ID that another message has here; the new one is, for example, \
              {first}",
-            messages(summary.renamed.len())
+            messages(results.renamed.len())
         ));
     }
-    if summary.replaced > 0 {
-        let number = messages(summary.replaced);
+    if results.replaced > 0 {
+        let number = messages(results.replaced);
         lines.push(format!(
             "{number} imported again, in place of those with another unique ID"
         ));
     }
-    if summary.doubtful > 0 {
+    if results.doubtful > 0 {
         lines.push(format!(
             "{} imported before, but not in this source: too many to remove, or from another \
              source; the mailbox stays closed until you decide: add --vanished remove or \
              --vanished keep",
-            messages(summary.doubtful)
+            messages(results.doubtful)
         ));
     }
-    if let Some(first) = summary.uncertain.first() {
+    if let Some(first) = results.uncertain.first() {
         lines.push(format!(
             "{} left out with the unique ID of a message that was removed here, for example \
              {first}; if this source was imported before, add --reused-ids skip, otherwise \
              --reused-ids import",
-            messages(summary.uncertain.len())
+            messages(results.uncertain.len())
+        ));
+    }
+    for folder in &report.renumbered {
+        lines.push(format!(
+            "{folder}: clients download this folder again, since its UIDs cannot be kept here"
         ));
     }
     let is_full = |quota: &cassmail_admin::api::quota::QuotaUsageInfo| quota.fullness == "full";
@@ -172,7 +177,7 @@ fn open_decisions(address: &str, summary: &ImportSummary) -> Vec<String> {
              account set {address} --keep-days default --keep-messages default --keep-size default"
         ));
     }
-    if !summary.failed.is_empty() && !report.is_open {
+    if !results.failed.is_empty() && !report.is_open {
         lines.push(format!(
             "its owner cannot fetch mail yet; to allow it without these messages: cassmail mailbox \
              open {address}"

@@ -13,10 +13,11 @@ use cassmail_server::print::messages;
 use cassmail_service::may_be_counter;
 
 use super::files::{FileMailbox, MessageFiles, changed_ids, source_name};
+use super::links;
 use super::run::{SourceList, SourceMessage};
 
 /// The subfolders with messages: those that were read are in `cur`, the others in `new`.
-const MESSAGE_FOLDERS: [&str; 2] = ["cur", "new"];
+pub(super) const MESSAGE_FOLDERS: [&str; 2] = ["cur", "new"];
 
 /// Whether files without a unique ID are imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,9 +39,10 @@ pub(super) fn read_inbox(
     format: &UidlFormat,
     new_files: NewFiles,
 ) -> anyhow::Result<FileMailbox> {
-    let mut remarks: Vec<_> = other_folders(folder).into_iter().collect();
+    let mut remarks = Vec::new();
     let source = id_source(folder, format, &mut remarks)?;
-    let mut mailbox = read(folder, &source, new_files)?;
+    let (mut mailbox, changed_ids) = read(folder, &source, new_files)?;
+    remarks.extend(changed_ids);
     mailbox.remarks.splice(..0, remarks);
     for (place, message) in mailbox.list.messages.iter_mut().enumerate() {
         if may_be_counter(&message.unique_id) {
@@ -67,10 +69,13 @@ pub(super) fn read_folder(maildir: &Path, name: &str) -> anyhow::Result<FileMail
             list: SourceList::archive(source_name(&places[0]), Vec::new()),
             files: MessageFiles::Maildir(maildir.to_owned(), Vec::new()),
             left_out: 0,
+            losses: Vec::new(),
             remarks: vec![format!("no folder {name}")],
         });
     };
-    let mut mailbox = read(folder, &IdSource::FileNames, NewFiles::Now)?;
+    links::check_owners(folder)?;
+    let (mut mailbox, changed_ids) = read(folder, &IdSource::FileNames, NewFiles::Now)?;
+    mailbox.remarks.splice(..0, changed_ids);
     mailbox.list.is_whole = false;
     if let MessageFiles::Maildir(_, files) = &mailbox.files {
         for (message, file) in mailbox.list.messages.iter_mut().zip(files) {
@@ -82,7 +87,13 @@ pub(super) fn read_folder(maildir: &Path, name: &str) -> anyhow::Result<FileMail
     Ok(mailbox)
 }
 
-fn read(folder: &Path, source: &IdSource, new_files: NewFiles) -> anyhow::Result<FileMailbox> {
+/// Lists the messages of one directory with `cur` and `new`. Also returns a remark about the unique
+/// IDs that had to be changed, which matters only where POP3 shows them.
+pub(super) fn read(
+    folder: &Path,
+    source: &IdSource,
+    new_files: NewFiles,
+) -> anyhow::Result<(FileMailbox, Option<String>)> {
     let (files, ignored) = message_files(folder)?;
     let names: Vec<_> = files.iter().map(|file| name_of(file).to_vec()).collect();
     let listing = maildir::list(&names, source);
@@ -109,7 +120,8 @@ fn read(folder: &Path, source: &IdSource, new_files: NewFiles) -> anyhow::Result
         list: SourceList::inbox(source_name(folder), list),
         files: MessageFiles::Maildir(folder.to_owned(), listed_files),
         left_out: 0,
-        remarks: changed_ids(&listing.changed).into_iter().collect(),
+        losses: Vec::new(),
+        remarks: Vec::new(),
     };
     match (listing.unseen.len(), new_files) {
         (0, _) => {}
@@ -127,12 +139,12 @@ fn read(folder: &Path, source: &IdSource, new_files: NewFiles) -> anyhow::Result
         let reason = format!("a hidden file or a folder, such as {}", first.display());
         mailbox.leave_out(ignored.len(), &reason);
     }
-    Ok(mailbox)
+    Ok((mailbox, changed_ids(&listing.changed)))
 }
 
 /// Whether a folder has `cur` or `new`. One is enough, since archives and git leave out empty
 /// folders.
-fn is_maildir(folder: &Path) -> bool {
+pub(super) fn is_maildir(folder: &Path) -> bool {
     MESSAGE_FOLDERS
         .iter()
         .any(|part| folder.join(part).is_dir())
@@ -142,7 +154,7 @@ fn is_maildir(folder: &Path) -> bool {
 type Paths = Vec<Box<Path>>;
 
 /// The files of all messages, and the ignored entries: hidden files and folders.
-fn message_files(folder: &Path) -> anyhow::Result<(Paths, Paths)> {
+pub(super) fn message_files(folder: &Path) -> anyhow::Result<(Paths, Paths)> {
     let (mut files, mut ignored, mut is_found) = (Vec::new(), Vec::new(), false);
     for part in MESSAGE_FOLDERS {
         let path = folder.join(part);
@@ -167,7 +179,7 @@ fn message_files(folder: &Path) -> anyhow::Result<(Paths, Paths)> {
     Ok((files, ignored))
 }
 
-fn name_of(file: &Path) -> &[u8] {
+pub(super) fn name_of(file: &Path) -> &[u8] {
     file.file_name().unwrap_or_default().as_bytes()
 }
 
@@ -184,19 +196,16 @@ fn digest_of(path: &Path) -> io::Result<MessageDigest> {
 
 /// A remark about the folders besides the inbox, if there are any. They are not imported, since
 /// POP3 never showed them.
-fn other_folders(folder: &Path) -> Option<String> {
+pub(super) fn other_folders(folder: &Path) -> Option<String> {
     let entries = fs::read_dir(folder).ok()?.filter_map(Result::ok);
-    let folders = entries.filter(|entry| {
-        let name = entry.file_name();
-        name.as_bytes().starts_with(b".") && is_maildir(&entry.path())
-    });
+    let folders = entries.filter(|entry| is_maildir(&entry.path()));
     let mut names: Vec<_> = folders.map(|entry| entry.file_name()).collect();
     names.sort();
     let first = names.first()?.to_string_lossy().into_owned();
     let number = cassmail_server::print::count(names.len() as u64, "folder", "folders");
     Some(format!(
         "{number} besides the inbox not imported, such as {first}: POP3 shows none; to import one: \
-         --folder"
+         --folder; to import all for IMAP: --folders"
     ))
 }
 
@@ -277,9 +286,10 @@ mod tests {
         let (ids, remarks) = read(folder.path(), NewFiles::Later);
         assert_eq!(ids, ["1.a", "2.b", "3.c"]);
         let remark = "1 folder besides the inbox not imported, such as .Sent: POP3 shows none; to \
-                      import one: --folder";
+                      import one: --folder; to import all for IMAP: --folders";
+        assert_eq!(other_folders(folder.path()).unwrap(), remark);
         let hidden = "1 message left out: a hidden file or a folder, such as new/.nfs1";
-        assert_eq!(remarks, [remark, hidden]);
+        assert_eq!(remarks, [hidden]);
     }
 
     #[test]
@@ -290,12 +300,12 @@ mod tests {
         let (ids, remarks) = read(folder.path(), NewFiles::Later);
         assert_eq!(ids, ["OLD", "0000000100000010"]);
         assert!(
-            remarks[1].starts_with("1 message left out: not in the list"),
+            remarks[0].starts_with("1 message left out: not in the list"),
             "{remarks:?}"
         );
         let (ids, remarks) = read(folder.path(), NewFiles::Now);
         assert_eq!(ids, ["OLD", "0000000100000010", "3.c"]);
-        assert!(remarks[1].starts_with("1 message of 3 not in the list"));
+        assert!(remarks[0].starts_with("1 message of 3 not in the list"));
     }
 
     #[test]

@@ -57,6 +57,7 @@ pub(super) fn read(
         list: SourceList::archive(source_name(path), list),
         files: MessageFiles::Mbox(Arc::new(file), parts),
         left_out: 0,
+        losses: Vec::new(),
         remarks,
     };
     mailbox.leave_out(

@@ -74,8 +74,10 @@ impl MessageFile {
             .iter()
             .find(|(mark, _)| head.starts_with(mark))
         {
-            let text =
-                format!("it is {how}; import this mailbox from the running server instead: --from");
+            let text = format!(
+                "it is {how}; import this mailbox from the running server instead: --from; or \
+                 with its folders, convert it as in docs/manual/moving-imap.md"
+            );
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
         Ok(Self {

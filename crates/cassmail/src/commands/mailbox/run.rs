@@ -3,11 +3,11 @@
 use axum::Json;
 use axum::body::Body;
 use cassmail_admin::api::imports::{
-    BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo, OldMailboxInfo,
-    OldMessageInfo, ReusedIdsInfo, VanishedInfo,
+    BEGIN, END, ImportEnd, ImportPlanInfo, ImportReportInfo, ImportStateInfo, ImportedMessageInfo,
+    OldFolderInfo, OldMailboxInfo, OldMessageInfo, ReusedIdsInfo, VanishedInfo,
 };
 use cassmail_formats::MessageDigest;
-use cassmail_mail::{Uidl, UnixTime};
+use cassmail_mail::{Flags, InternalDate, Uid, Uidl, UnixTime};
 use cassmail_server::exit::{Failure, Outcome};
 use cassmail_service::ImportOrder;
 
@@ -17,9 +17,11 @@ use crate::commands::api::refused;
 
 /// The messages of a source, in its order; see [`OldMailboxInfo`].
 pub(super) struct SourceList {
-    source: String,
+    pub(super) source: String,
     pub(super) is_whole: bool,
     pub(super) messages: Vec<SourceMessage>,
+    /// None unless flags and UIDs are imported.
+    pub(super) folder: Option<OldFolderInfo>,
 }
 
 /// A message of a source; see [`OldMessageInfo`]. It has the file name itself, which the API needs;
@@ -29,6 +31,15 @@ pub(super) struct SourceMessage {
     pub(super) former_id: Option<Uidl>,
     pub(super) file_name: Option<Box<str>>,
     pub(super) digest: Option<MessageDigest>,
+    pub(super) imap: Option<Box<ImapDetails>>,
+}
+
+/// What IMAP clients know of a message.
+pub(super) struct ImapDetails {
+    pub(super) uid: Option<Uid>,
+    pub(super) flags: Flags,
+    /// None if its file has gone since it was listed.
+    pub(super) date: Option<InternalDate>,
 }
 
 /// The mailbox that gets the messages.
@@ -42,8 +53,10 @@ pub(super) struct Destination<'c> {
 
 /// An import that has begun.
 pub(super) struct MailboxImport<'c> {
-    destination: Destination<'c>,
     unique_ids: Vec<Uidl>,
+    folder: Option<String>,
+    /// Empty without a folder.
+    details: Vec<ImapDetails>,
     plan: ImportPlanInfo,
     order: ImportOrder,
     uploads: MailboxUploads<'c>,
@@ -65,6 +78,14 @@ pub(super) struct Totals {
 
 /// The result of an import.
 pub(super) struct ImportSummary {
+    pub(super) results: MessageResults,
+    /// The mailbox as it is now.
+    pub(super) report: ImportReportInfo,
+}
+
+/// What an import has done with the messages of one folder, or of several.
+#[derive(Default)]
+pub(super) struct MessageResults {
     pub(super) totals: Totals,
     /// Messages that were removed, since the old server no longer has them.
     pub(super) removed: usize,
@@ -78,8 +99,32 @@ pub(super) struct ImportSummary {
     pub(super) renamed: Vec<String>,
     /// Messages that could not be imported, with the reason.
     pub(super) failed: Vec<(Uidl, String)>,
-    /// The mailbox as it is now.
-    pub(super) report: ImportReportInfo,
+}
+
+impl MessageResults {
+    pub(super) fn add(&mut self, other: Self) {
+        self.totals.add(other.totals);
+        self.removed += other.removed;
+        self.doubtful += other.doubtful;
+        self.uncertain.extend(other.uncertain);
+        self.replaced += other.replaced;
+        self.renamed.extend(other.renamed);
+        self.failed.extend(other.failed);
+    }
+
+    /// Whether each message is here, or was left out on purpose.
+    pub(super) fn is_complete(&self) -> bool {
+        self.failed.is_empty() && self.uncertain.is_empty() && self.totals.is_balanced()
+    }
+}
+
+impl From<Vanished> for VanishedInfo {
+    fn from(vanished: Vanished) -> Self {
+        match vanished {
+            Vanished::Keep => Self::Keep,
+            Vanished::Remove => Self::Remove,
+        }
+    }
 }
 
 impl SourceList {
@@ -89,6 +134,7 @@ impl SourceList {
             source,
             is_whole: true,
             messages,
+            folder: None,
         }
     }
 
@@ -108,6 +154,7 @@ impl From<Uidl> for SourceMessage {
             former_id: None,
             file_name: None,
             digest: None,
+            imap: None,
         }
     }
 }
@@ -139,6 +186,16 @@ impl Destination<'_> {
             file_name: message.file_name.as_deref().map(str::to_owned),
             digest: message.digest.map(|digest| digest.to_string()),
             former_uidl: message.former_id.as_ref().map(Uidl::to_string),
+            uid: message
+                .imap
+                .as_ref()
+                .and_then(|imap| imap.uid)
+                .map(Uid::get),
+            flags: message.imap.as_deref().and_then(ImapDetails::flag_names),
+            date: message
+                .imap
+                .as_ref()
+                .and_then(|imap| Some(imap.date?.seconds)),
         });
         let uidls = list.messages.iter().map(|one| one.unique_id.to_string());
         let old = OldMailboxInfo {
@@ -147,10 +204,8 @@ impl Destination<'_> {
             source: list.source.clone(),
             details: details.collect(),
             offers_digests,
-            vanished: self.vanished.map(|vanished| match vanished {
-                Vanished::Keep => VanishedInfo::Keep,
-                Vanished::Remove => VanishedInfo::Remove,
-            }),
+            folder: list.folder.clone(),
+            vanished: self.vanished.map(Into::into),
             reused_ids: self.reused_ids.map(|reused| match reused {
                 ReusedIds::Import => ReusedIdsInfo::Import,
                 ReusedIds::Skip => ReusedIdsInfo::Skip,
@@ -162,6 +217,24 @@ impl Destination<'_> {
             .ask(&BEGIN, [self.address], Json(old));
         Ok(plan.await.map_err(refused)?.0)
     }
+
+    /// Opens the mailbox if that is wanted, unless a message is missing or doubtful: mail programs
+    /// would download it a second time.
+    pub(super) async fn end(self, results: MessageResults, opens: bool) -> Outcome<ImportSummary> {
+        let opens = opens && results.is_complete() && results.doubtful == 0;
+        let client = self.connections.client;
+        let report = client.ask(&END, [self.address], Json(ImportEnd { opens }));
+        Ok(ImportSummary {
+            results,
+            report: report.await.map_err(refused)?.0,
+        })
+    }
+}
+
+impl ImapDetails {
+    fn flag_names(&self) -> Option<String> {
+        (!self.flags.is_empty()).then(|| self.flags.to_string())
+    }
 }
 
 impl<'c> MailboxImport<'c> {
@@ -171,9 +244,12 @@ impl<'c> MailboxImport<'c> {
         list: SourceList,
         plan: ImportPlanInfo,
     ) -> Outcome<Self> {
-        let unique_ids = list.messages.into_iter().map(|message| message.unique_id);
-        let mut unique_ids: Vec<_> = unique_ids.collect();
-        unique_ids.shrink_to_fit();
+        let mut unique_ids = Vec::with_capacity(list.messages.len());
+        let mut details = Vec::new();
+        for message in list.messages {
+            unique_ids.push(message.unique_id);
+            details.extend(message.imap.map(|imap| *imap));
+        }
         for (&place, renamed) in &plan.renamed {
             unique_ids[place] = renamed.parse().map_err(Failure::unavailable)?;
         }
@@ -182,8 +258,9 @@ impl<'c> MailboxImport<'c> {
             ImportStateInfo::Missing | ImportStateInfo::Removed => None,
         });
         Ok(Self {
-            destination,
             unique_ids,
+            folder: list.folder.map(|folder| folder.name),
+            details,
             order: ImportOrder::new(times.collect(), now()),
             plan,
             uploads: MailboxUploads::new(destination.connections, destination.address),
@@ -205,9 +282,15 @@ impl<'c> MailboxImport<'c> {
         received_at: Option<UnixTime>,
         message: Body,
     ) -> Outcome {
-        let received_at = self.order.place(place, received_at);
+        let details = self.details.get(place);
+        let parameters = ImportedMessageInfo {
+            received_at: self.order.place(place, received_at).as_micros(),
+            folder: self.folder.clone(),
+            flags: details.and_then(ImapDetails::flag_names),
+            date: details.and_then(|details| Some(details.date?.seconds)),
+        };
         let unique_id = self.unique_ids[place].clone();
-        self.uploads.send(unique_id, received_at, message).await
+        self.uploads.send(unique_id, parameters, message).await
     }
 
     /// Leaves out the message with this index, for this reason.
@@ -216,9 +299,8 @@ impl<'c> MailboxImport<'c> {
             .push((self.unique_ids[place].clone(), reason));
     }
 
-    /// Waits until everything is stored. Opens the mailbox if that is wanted, unless a message is
-    /// missing or doubtful: mail programs would download it a second time.
-    pub(super) async fn end(mut self, opens: bool) -> Outcome<ImportSummary> {
+    /// Waits until everything is stored.
+    pub(super) async fn finish(mut self) -> Outcome<MessageResults> {
         self.uploads.finish().await?;
         let mut failed = self.unreadable;
         failed.append(&mut self.uploads.refused);
@@ -236,17 +318,7 @@ impl<'c> MailboxImport<'c> {
         let uncertain: Vec<_> = uncertain.map(|&at| self.unique_ids[at].clone()).collect();
         totals.removed_here -= uncertain.len();
         totals.left_out += uncertain.len();
-        let opens =
-            opens && totals.left_out == 0 && totals.is_balanced() && self.plan.doubtful == 0;
-        let Destination {
-            connections,
-            address,
-            ..
-        } = self.destination;
-        let report = connections
-            .client
-            .ask(&END, [address], Json(ImportEnd { opens }));
-        Ok(ImportSummary {
+        Ok(MessageResults {
             totals,
             removed: self.plan.removed,
             doubtful: self.plan.doubtful,
@@ -254,7 +326,6 @@ impl<'c> MailboxImport<'c> {
             replaced: self.plan.replaced.unwrap_or_default(),
             renamed: self.plan.renamed.into_values().collect(),
             failed,
-            report: report.await.map_err(refused)?.0,
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use cassmail_admin::api::imports::{ADD, ImportedMessageInfo};
 use cassmail_admin::{Client, ClientError, Uploads};
-use cassmail_mail::{Uidl, UnixTime};
+use cassmail_mail::Uidl;
 use cassmail_server::exit::{Failure, Outcome};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -106,7 +106,7 @@ impl<'c> MailboxUploads<'c> {
     pub(super) async fn send(
         &mut self,
         unique_id: Uidl,
-        received_at: UnixTime,
+        parameters: ImportedMessageInfo,
         message: Body,
     ) -> Outcome {
         while let Some(finished) = self.running.try_join_next() {
@@ -116,8 +116,6 @@ impl<'c> MailboxUploads<'c> {
         let address = self.address.clone();
         self.running.spawn(async move {
             let at = [address.as_str(), unique_id.as_str()];
-            let received_at = received_at.as_micros();
-            let parameters = ImportedMessageInfo { received_at };
             let uploads = &mut connection.uploads;
             let sent = uploads.send(&ADD, at, parameters, message).await;
             // After a refusal, the server may close a connection.
@@ -177,7 +175,11 @@ mod tests {
         for address in ["ann@x.example", "ben@x.example"] {
             let mut uploads = MailboxUploads::new(&connections, address);
             let unique_id = "one".parse().unwrap();
-            let sent = uploads.send(unique_id, UnixTime::default(), Body::from("letter"));
+            let sent = uploads.send(
+                unique_id,
+                ImportedMessageInfo::default(),
+                Body::from("letter"),
+            );
             sent.await.unwrap();
             uploads.finish().await.unwrap();
             assert_eq!(uploads.stored, 1);

@@ -1,6 +1,7 @@
 //! IMAP from the outside: its settings, its limits, and the commands around it.
 
 mod folders;
+mod import;
 mod limits;
 mod logins;
 mod settings;
