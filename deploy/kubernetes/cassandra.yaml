@@ -11,6 +11,9 @@ data:
     certificate = "/run/secrets/tls/tls.crt"
     key = "/run/secrets/tls/tls.key"
 
+    [imap]
+    enabled = true
+
     [admin]
     metrics_listen = "0.0.0.0:2080"
 
@@ -74,6 +77,8 @@ spec:
             - { name: mx, containerPort: 25 }
             - { name: submission, containerPort: 587 }
             - { name: submissions, containerPort: 465 }
+            - { name: imap, containerPort: 143 }
+            - { name: imaps, containerPort: 993 }
             - { name: pop3, containerPort: 110 }
             - { name: pop3s, containerPort: 995 }
             - { name: metrics, containerPort: 2080 }
@@ -96,7 +101,7 @@ spec:
             preStop:
               exec: { command: [sleep, "15"] }
           resources:
-            requests: { cpu: 250m, memory: 512Mi }
+            requests: { cpu: 250m, memory: 1Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

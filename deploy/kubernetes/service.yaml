@@ -16,5 +16,7 @@ spec:
     - { name: mx, port: 25, targetPort: mx }
     - { name: submission, port: 587, targetPort: submission }
     - { name: submissions, port: 465, targetPort: submissions }
+    - { name: imap, port: 143, targetPort: imap }
+    - { name: imaps, port: 993, targetPort: imaps }
     - { name: pop3, port: 110, targetPort: pop3 }
     - { name: pop3s, port: 995, targetPort: pop3s }

@@ -50,7 +50,7 @@ impl Release {
              Depends: {depends}, adduser, init-system-helpers (>= 1.54~)\n\
              Recommends: ca-certificates\n\
              Suggests: cassmail-sendmail, certbot\n\
-             Description: mail server that receives and sends by SMTP and delivers by POP3\n \
+             Description: mail server with SMTP, IMAP and POP3, on one machine or a cluster\n \
              A message that was accepted is on disk, and stays until its owner removes it.\n \
              .\n \
              To set up the server after the installation: cassmail setup\n",

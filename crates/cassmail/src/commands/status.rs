@@ -54,6 +54,7 @@ pub(crate) async fn status(client: &Client, args: StatusArgs) -> Outcome {
         ("receiving", flow.map(|it| word(it.receiving.state))),
         ("sending", flow.map(|it| word(it.sending.state))),
         ("fetching", flow.map(|it| word(it.fetching.state))),
+        ("IMAP", status.serves_imap.then(|| "on".to_owned())),
     ] {
         if let Some(value) = value {
             print::data(format!("{name}\t{value}"));
@@ -103,6 +104,9 @@ pub(crate) async fn traffic(client: &Client, args: TrafficArgs) -> Outcome {
         ("failed", total.failed),
     ] {
         print::data(format!("{name}\t{count}"));
+    }
+    if total.fetched_by_imap > 0 {
+        print::data(format!("fetched by IMAP\t{}", total.fetched_by_imap));
     }
     for (reason, count) in &history.rejected_by_reason {
         print::data(format!("rejected: {reason}\t{count}"));

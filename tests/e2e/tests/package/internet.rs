@@ -23,7 +23,8 @@ impl DebianMachine {
     pub(crate) fn assert_trusted(&self) {
         self.typed(
             "name=mail.clinic.example
-            for port in 443 465 995 '25 -starttls smtp' '587 -starttls smtp' '110 -starttls pop3'
+            for port in 443 465 993 995 '25 -starttls smtp' '587 -starttls smtp' \
+                '110 -starttls pop3' '143 -starttls imap'
             do
                 openssl s_client -verify_hostname $name -connect $name:$port < /dev/null 2>&1 |
                     grep 'Verification: OK'

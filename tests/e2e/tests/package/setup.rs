@@ -19,7 +19,8 @@ fn a_new_server_delivers_mail_over_tls_after_one_command() {
     let ended = machine.run(SETUP).assert_success();
     let said = &ended.stderr;
     for expected in [
-        "ports 25, 110, 465, 587, 995: free",
+        "ports 25, 110, 143, 465, 587, 993, 995: free",
+        "cassmail domain quota clinic.example --size 5GiB",
         "certbot certonly --standalone -d mail.clinic.example",
         "the server runs",
     ] {
@@ -46,6 +47,24 @@ fn a_new_server_delivers_mail_over_tls_after_one_command() {
     let refused = machine.run("runuser -u daemon -- cassmail account list");
     assert_eq!(refused.status.code(), Some(77), "{refused:?}");
     assert!(refused.stderr.contains("sudo cassmail"), "{refused:?}");
+}
+
+#[test]
+fn a_server_is_set_up_without_imap_if_another_program_has_its_port() {
+    let Some(machine) = DebianMachine::new() else {
+        return;
+    };
+    machine.install();
+    let other = "setsid python3 -m http.server 143 > /dev/null 2>&1 < /dev/null &";
+    machine.typed(&format!("{other}{}", until_listening(143)));
+
+    let said = machine.run(SETUP).assert_success().stderr;
+
+    assert!(
+        said.contains("IMAP: off, since port 143 is in use"),
+        "{said}"
+    );
+    machine.typed(&format!("{CURL} pop3s://mail.clinic.example"));
 }
 
 /// As in a container.

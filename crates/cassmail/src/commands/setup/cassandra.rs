@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
+use cassmail_admin::is_imap_served;
 use cassmail_mail::Domain;
 use cassmail_net::ProcessClock;
 use cassmail_server::exit::{Failure, Outcome};
@@ -48,6 +49,8 @@ pub(super) struct Cluster {
     readiness: Readiness,
     /// The domains of the servers that this one joins; empty if it is the first.
     pub(super) domains: Vec<Domain>,
+    /// Whether those servers serve IMAP.
+    pub(super) serves_imap: bool,
 }
 
 impl Cluster {
@@ -63,6 +66,7 @@ impl Cluster {
             readiness,
             options,
             domains: Vec::new(),
+            serves_imap: false,
         };
 
         let Readiness {
@@ -145,6 +149,7 @@ impl Cluster {
         }
 
         self.domains = domains.into_iter().map(|domain| domain.name).collect();
+        self.serves_imap = is_imap_served(&store).await.map_err(Failure::unavailable)?;
         self.check_secrets(&store).await
     }
 

@@ -7,6 +7,7 @@ use cassmail_config::Listener;
 use cassmail_service::administration::accounts::ADVISED_PASSWORD_LENGTH;
 
 use super::acme::{Authority, PORTS};
+use super::imap;
 use super::questions::NewServer;
 
 /// The data folder of a new server.
@@ -78,6 +79,7 @@ pub(super) fn text(
         String::new()
     };
     let scram = installation.scram_lines();
+    let serves_imap = imap::is_among(listeners);
 
     let mut text = format!(
         "# The configuration of cassmail, written by cassmail setup.\n\
@@ -96,6 +98,10 @@ pub(super) fn text(
          \n\
          # The mail and the accounts, unless they are on Cassandra.\n\
          data_dir = \"{DATA_FOLDER}\"\n\
+         \n\
+         [imap]\n\
+         # Mail programs keep their mail and folders on the server, on the ports 993 and 143.\n\
+         enabled = {serves_imap}\n\
          \n\
          [inbound]\n\
          # Forged mail is marked; the most doubtful mail is greylisted or refused.\n\
@@ -183,7 +189,7 @@ mod tests {
             account: "ann@b\u{fc}cher.example".parse().unwrap(),
         };
         let files = ["/etc/cassmail/a.pem", "/etc/cassmail/b.pem"].map(Path::new);
-        let defaults = load(None, []).unwrap().settings.listeners;
+        let defaults = imap::listeners(true).unwrap();
         let text = text(&server, files, families, &defaults, "", installation) + more;
         load(Some(("cassmail.toml", &text)), []).unwrap()
     }
@@ -205,8 +211,8 @@ mod tests {
         assert!(notices.quota_warning);
         let key = loaded.settings.tls.key.as_deref();
         assert_eq!(key, Some(Path::new("/etc/cassmail/b.pem")));
-        let defaults = load(None, []).unwrap();
-        assert_eq!(loaded.settings.listeners, defaults.settings.listeners);
+        assert!(loaded.settings.imap.enabled);
+        assert_eq!(loaded.settings.listeners, imap::listeners(true).unwrap());
     }
 
     #[test]
@@ -239,7 +245,7 @@ mod tests {
     fn without_ipv6_the_default_listeners_have_their_ipv4_addresses() {
         let loaded = written(Families::OnlyIpv4, "");
         cassmail_config::check(&loaded).unwrap();
-        let mut expected = load(None, []).unwrap().settings.listeners;
+        let mut expected = imap::listeners(true).unwrap();
         for listener in &mut expected {
             listener.addresses.retain(std::net::SocketAddr::is_ipv4);
         }

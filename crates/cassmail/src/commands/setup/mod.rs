@@ -7,6 +7,7 @@ mod acme;
 mod cassandra;
 mod certificate;
 mod configuration;
+mod imap;
 mod machine;
 mod mail_keys;
 mod questions;
@@ -54,10 +55,9 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
         source.check()?;
     }
 
-    let defaults = cassmail_config::load(None, []).map_err(Failure::software)?;
-    let listeners = defaults.settings.listeners;
+    let mut listeners = imap::default_listeners(cluster.as_ref())?;
     if !args.no_start {
-        check_ports(&listeners)?;
+        check_ports(&mut listeners)?;
     }
     let mut authority = acme::of_options(args)?;
     print::remark(format!("clock: {}", machine::clock()));
@@ -100,6 +100,13 @@ pub(crate) fn run(target: &Target, args: &SetupArgs) -> Outcome {
     if let Some(advice) = machine::sendmail_advice() {
         print::remark(advice);
     }
+    if imap::is_among(&listeners) && !is_joining {
+        print::remark(format!(
+            "with IMAP, mail stays on the server; to limit each mailbox: cassmail domain quota {} \
+             --size 5GiB",
+            setup.server.domain
+        ));
+    }
     setup.show_records()
 }
 
@@ -126,11 +133,14 @@ fn check_preconditions(target: &Target, file: &Path) -> Outcome {
     Ok(())
 }
 
-fn check_ports(listeners: &[Listener]) -> Outcome {
-    let ports = machine::ports(listeners);
-    if let Some(why) = machine::occupied(&ports, PortUse::of) {
+fn check_ports(listeners: &mut Vec<Listener>) -> Outcome {
+    let needed = machine::ports(&imap::listeners(false)?);
+    if let Some(why) = machine::occupied(&needed, PortUse::of) {
         return Err(Failure::unavailable(anyhow::anyhow!(why)));
     }
+
+    imap::drop_if_occupied(listeners);
+    let ports = machine::ports(listeners);
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     print::remark(format!("ports {}: free", ports.join(", ")));
     Ok(())
@@ -453,7 +463,7 @@ impl Setup<'_> {
         let NewServer {
             domain, hostname, ..
         } = &self.server;
-        print::remark("to keep fetched mail for two weeks: cassmail trash set --days 14");
+        print::remark("to keep removed mail for two weeks: cassmail trash set --days 14");
         print::remark(format!(
             "the DNS needs the address of this machine as {hostname}, and these records; to see \
              what is still missing: cassmail outbound check"

@@ -23,7 +23,6 @@ fn no_file_shows_filed_mail_that_is_encrypted_or_whose_account_was_reclaimed() {
         return;
     };
     site.follow(SETUP_PAGE, "The first server");
-    site.enable_imap();
     prepare_markers(&site);
     fs::write(site.file("/run/file_mail.py"), include_str!("file_mail.py")).unwrap();
 

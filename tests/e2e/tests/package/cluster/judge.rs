@@ -32,7 +32,6 @@ impl<'a> Judge<'a> {
     /// Creates and fills enough mailboxes for this many visits, and starts the load.
     pub(super) fn start(site: &'a Site, visits: u32) -> Self {
         let count = GROUP_SIZE * (visits + 1);
-        site.enable_imap();
         std::fs::write(site.file("/run/judge.py"), include_str!("judge.py")).unwrap();
         site.typed(&format!(
             "{{ echo address,password; seq -f 'user%g@clinic.example,three blue trams' 0 {}; }} |

@@ -13,8 +13,6 @@ const SHOW_SETTINGS: &str = "cassmail domain list --json; cassmail alias list --
 const SECOND_LISTENERS: &str = "\
 [admin]
 metrics_listen = '127.0.0.1:2080'
-[imap]
-enabled = true
 [[listener]]
 name = 'mx'
 role = 'mx'

@@ -9,7 +9,6 @@ const LIST_ALL_MAIL: &str = "mail-users show ann; PASSWORD='four red buses' mail
 fn site_with_backup(nodes: u32, version: &str) -> Option<Site> {
     let site = Site::start(&format!("1x{nodes} --version {version}"))?;
     site.follow(SETUP_PAGE, "The first server");
-    site.enable_imap();
     site.add_bob_and_waiting_mail();
     site.typed(
         "for size in 100 500000; do

@@ -20,7 +20,7 @@ pub(super) const HOST: &str = "127.0.237.1";
 pub(super) const CHANGING_RING: &str = "--jvm -Dcassandra.ring_delay_ms=10000";
 
 /// The answers to `setup`, after the password of the role.
-const ANSWERS: [&str; 6] = [
+pub(super) const ANSWERS: [&str; 6] = [
     "clinic.example",
     "",
     "ann",
@@ -28,13 +28,6 @@ const ANSWERS: [&str; 6] = [
     "three blue trams",
     "three blue trams",
 ];
-
-const IMAPS_LISTENER: &str = "\
-[[listener]]
-name = 'imaps'
-role = 'imaps'
-addresses = ['0.0.0.0:993']
-";
 
 /// Lets one test run at a time, since a cluster takes all processors of a small machine.
 static TURN: Mutex<()> = Mutex::new(());
@@ -122,17 +115,6 @@ impl Site {
     pub(super) fn configure(&self, text: &str) {
         self.append("/etc/cassmail/cassmail.toml", text);
         self.enter("systemctl restart cassmail");
-    }
-
-    pub(super) fn enable_imap(&self) {
-        // On a machine without IPv6, `setup` writes listeners, which replace the default ones.
-        let configuration = self.typed("cat /etc/cassmail/cassmail.toml");
-        if configuration.contains("[[listener]]") {
-            self.append("/etc/cassmail/cassmail.toml", IMAPS_LISTENER);
-        }
-
-        self.configure("[imap]\nenabled = true\n");
-        self.wait_for("ss --listening --tcp --numeric", ":993 ");
     }
 
     /// From now on, `nodetool` and `hostname` act as on this Cassandra node.
