@@ -7,13 +7,14 @@
 //! programs of a test, with a writable layer of the test on top. The programs see only the
 //! processes of their enclosure, and end with it.
 
+use std::fmt::Display;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
 use crate::settings::without_settings;
-use crate::{Process, ProgramResult, create_folder, run, supervised};
+use crate::{Machine, Process, ProgramResult, create_folder, run, supervised};
 
 /// The time limit of each command. The longest loads snapshots into Cassandra.
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(12);
@@ -68,6 +69,8 @@ fn if_complete(folder: &Path) -> Option<PathBuf> {
 pub struct Enclosure {
     layers: PathBuf,
     own: PathBuf,
+    /// The network namespace of its programs, unless it is that of the test.
+    network: Option<PathBuf>,
 }
 
 impl Enclosure {
@@ -77,7 +80,16 @@ impl Enclosure {
         for name in ["", "usr", "etc", "var", "run", "work"] {
             create_folder(&own.join(name), 0o755);
         }
-        Self { layers, own }
+        Self {
+            layers,
+            own,
+            network: None,
+        }
+    }
+
+    /// From now on, its programs are in the network of this machine.
+    pub fn connect_to(&mut self, machine: &Machine) {
+        self.network = Some(machine.network());
     }
 
     /// The path of a file in the test's layer. It exists once something was written to it.
@@ -118,6 +130,12 @@ impl Enclosure {
 
     fn command(&self, words: &[&str]) -> Command {
         let mut command = supervised("unshare");
+        if let Some(network) = &self.network {
+            command = supervised("nsenter");
+            command
+                .arg(format!("--net={}", network.display()))
+                .arg("unshare");
+        }
         command.args(["--mount", "--pid"]);
         command.args(["--fork", "--kill-child", "--mount-proc", "--"]);
         command.args(["sh", "-euc", ENTER, "enter"]);
@@ -140,12 +158,17 @@ impl EnclosedProgram {
     /// Runs another program in the enclosure, to its end.
     #[track_caller]
     pub fn run(&self, words: &[&str]) -> ProgramResult {
-        let id = self.process.id();
-        let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
-        let child = children.unwrap_or_default().trim().to_owned();
+        let child = first_child(self.process.id());
         let mut command = without_settings(Command::new("nsenter"));
         command.args(["--mount", "--pid", "--target", &child, "--wd=/", "--"]);
         command.args(words).env("LC_ALL", "C.UTF-8");
         run(&mut command, b"", COMMAND_TIMEOUT)
     }
+}
+
+/// The ID of the oldest child of a process; empty if it has none.
+pub(crate) fn first_child(id: impl Display) -> String {
+    let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children"));
+    let children = children.unwrap_or_default();
+    children.split(' ').next().unwrap_or_default().to_owned()
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use crate::enclosure::first_child;
 use crate::{EnclosedProgram, Enclosure, ProgramResult, STARTUP};
 
 /// Keeps the network open, and says which process has it.
@@ -61,6 +62,12 @@ impl Machine {
         self.run(&format!(
             "cd {folder}\nexec python3 /run/terminal.py {quoted}"
         ))
+    }
+
+    /// The file of its network namespace.
+    pub(crate) fn network(&self) -> PathBuf {
+        let shell = first_child(self.home.process.id());
+        format!("/proc/{}/ns/net", first_child(shell)).into()
     }
 
     /// What the machine has as this file.

@@ -138,7 +138,10 @@ pub(super) fn with_imap_programs(programs: &Programs) -> Result<Job> {
     let servers = programs.test(END_TO_END, "servers")?;
     Ok(TWO_BY_ONE.job(vec![
         Step::tests(servers, &["compared::imap::", "thunderbird::imap::"])?,
-        Step::tests(servers, &["folders::clients_notice_nothing"])?,
+        Step::tests(
+            servers,
+            &["folders::clients_notice_nothing", "moving::imap::"],
+        )?,
         Step::tests(servers, &["--ignored", "thunderbird::cut::"])?,
     ]))
 }

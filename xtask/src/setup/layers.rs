@@ -16,7 +16,7 @@ use crate::command::{command, root, say};
 
 /// The programs with which the tests send, fetch and compare: the name of the layers, and their
 /// packages. Thunderbird has 88 MB to download and 306 MB on the disk; only Firefox is as large.
-const LAYERS: [(&str, &[&str]); 21] = [
+const LAYERS: [(&str, &[&str]); 22] = [
     // With the program that installs a base for images.
     ("buildah", &["buildah", "debootstrap", "wget"]),
     // With an authority that it can ask without a network.
@@ -52,6 +52,11 @@ const LAYERS: [(&str, &[&str]); 21] = [
     ("opensmtpd", &["opensmtpd"]),
     // With the mechanisms for a login at a smarthost.
     ("postfix", &["postfix", "libsasl2-modules"]),
+    // With the database and the web server of its page in the manual.
+    (
+        "roundcube",
+        &["nginx", "php-fpm", "roundcube", "roundcube-sqlite3"],
+    ),
     // With a scanner for viruses, without its signatures.
     ("rspamd", &["rspamd", "clamav-daemon"]),
     // With the parts of a domain controller.
@@ -102,6 +107,8 @@ printf '#!/bin/sh\nexit 101\n' > /usr/sbin/policy-rc.d
 chmod 755 /usr/sbin/policy-rc.d
 rm -f /var/lib/man-db/auto-update
 export DEBIAN_FRONTEND=noninteractive
+# The default of this question depends on the databases of the machine.
+echo 'roundcube-core roundcube/database-type select sqlite3' | debconf-set-selections
 install() { apt-get install -y -qq --no-install-recommends "$@" > "$own/log" 2>&1; }
 # Old lists may do.
 install "$@" || { apt-get update -qq && install "$@"; } || { cat "$own/log"; exit 1; }

@@ -62,10 +62,11 @@ const CLIENTS: [(&str, &str); 35] = [
     ("ls /usr/lib/*/faketime/libfaketime.so.1", "libfaketime"),
 ];
 
-/// What only the tests of the package need, in the form of [`CLIENTS`].
-const SYSTEM_TOOLS: [(&str, &str); 3] = [
+/// What only the tests of the package and of other servers need, in the form of [`CLIENTS`].
+const SYSTEM_TOOLS: [(&str, &str); 4] = [
     ("command -v ip", "iproute2"),
     ("command -v mandb", "man-db"),
+    ("command -v rsync", "rsync"),
     ("command -v systemd-analyze", "systemd"),
 ];
 

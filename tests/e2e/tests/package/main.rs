@@ -9,6 +9,7 @@ mod fail2ban;
 mod internet;
 mod life;
 mod machine;
+mod mail_programs;
 mod manual;
 mod notices;
 mod old_clients;
@@ -19,4 +20,7 @@ mod released;
 mod sendmail;
 mod setup;
 mod systemd;
+#[path = "../servers/thunderbird/program.rs"]
+#[expect(dead_code, reason = "here it only sets up an account")]
+mod thunderbird;
 mod user;

@@ -64,7 +64,7 @@ fn file_mail(imap: &mut ImapClient) {
 }
 
 /// All that a client can know of the folders with mail, and the names of the subscribed ones.
-fn client_cache(imap: &mut ImapClient) -> Vec<String> {
+pub(crate) fn client_cache(imap: &mut ImapClient) -> Vec<String> {
     let mut lines = imap.overview_of_all();
     for name in imap.folders() {
         imap.command(format!("EXAMINE \"{name}\""));
@@ -88,7 +88,7 @@ fn client_cache(imap: &mut ImapClient) -> Vec<String> {
 }
 
 /// The files in a folder and below it.
-fn files_in(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_in(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

@@ -22,6 +22,7 @@ mod keyboard;
 mod main_pages;
 mod many_accounts;
 mod roles;
+mod roundcube;
 mod second_factor;
 mod users_page;
 mod without_script;

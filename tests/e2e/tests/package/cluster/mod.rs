@@ -18,3 +18,4 @@ mod sharing;
 mod site;
 mod space;
 mod table_options;
+mod two_machines;

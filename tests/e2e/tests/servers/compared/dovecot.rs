@@ -42,6 +42,11 @@ const SETTINGS: &str = "hostname = here.example\n\
 
 impl Dovecot {
     pub(crate) fn start(layers: PathBuf, folder: &Path) -> Self {
+        Self::start_with(layers, folder, "")
+    }
+
+    /// Starts it with more lines of configuration.
+    pub(crate) fn start_with(layers: PathBuf, folder: &Path, settings: &str) -> Self {
         let enclosure = Enclosure::new(layers, folder.to_owned());
         for password in PASSWORDS {
             let people = PEOPLE.map(|name| format!("{name}:{{PLAIN}}{password}\n"));
@@ -61,7 +66,7 @@ impl Dovecot {
         let [pop3, pop3s, imap, lmtp, login] = [(); 5].map(|()| free_port());
         let people = enclosure.file(PEOPLE_FOLDER);
         create_folder(&people, 0o777);
-        let home = cassmail_testbed::Dovecot::new(SETTINGS)
+        let home = cassmail_testbed::Dovecot::new(&format!("{SETTINGS}\n{settings}"))
             .password_file(&format!("username_format=%n /etc/dovecot/{}", PASSWORDS[0]))
             .password_file(&format!("username_format=%n /etc/dovecot/{}", PASSWORDS[1]))
             .users("mail", &format!("{PEOPLE_FOLDER}/%n"))
@@ -73,6 +78,9 @@ impl Dovecot {
             .listen("lmtp", "lmtp", lmtp)
             .listen("auth", "login", login)
             .start(&enclosure, "local.conf", pop3);
+        for port in [pop3s, imap, lmtp, login] {
+            home.process.wait_for_port(port).expect("Dovecot listens");
+        }
         Self {
             pop3,
             pop3s,

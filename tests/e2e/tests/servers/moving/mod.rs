@@ -3,6 +3,7 @@
 
 mod courier;
 mod cyrus;
+mod imap;
 mod manual;
 mod programs;
 

@@ -148,7 +148,8 @@ function compose(services, server, subject, mode) {
   const fields = Cc["@mozilla.org/messengercompose/composefields;1"].createInstance(
     Ci.nsIMsgCompFields
   );
-  Object.assign(fields, { from: identity.email, to: "alice@example.org", subject });
+  const to = task.address ?? "alice@example.org";
+  Object.assign(fields, { from: identity.email, to, subject });
 
   const sender = Cc["@mozilla.org/messengercompose/send;1"].createInstance(Ci.nsIMsgSend);
   return new Promise((resolve, reject) => {
@@ -195,6 +196,23 @@ async function folderStep(services, inbox, verb, words) {
   return true;
 }
 
+function isOffline(message) {
+  return message.flags & Ci.nsMsgMessageFlags.Offline;
+}
+
+// Does something with each folder, and returns the messages of all.
+async function inAllFolders(inbox, action) {
+  const folders = inbox.rootFolder.descendants.filter(folder => !folder.noSelect);
+  for (const folder of folders) {
+    await action(folder);
+  }
+  return folders.flatMap(folder => [...folder.messages]);
+}
+
+function download(folder) {
+  return runUrl(listener => folder.downloadAllForOffline(listener, null));
+}
+
 async function imapStep(services, inbox, step) {
   const [verb, ...words] = step.split(" ");
   const argument = words.join(" ");
@@ -203,8 +221,16 @@ async function imapStep(services, inbox, step) {
     await openFolder(inbox);
   } else if (verb == "try-download") {
     // "Download Now". Returns the number of messages that are there for offline use.
-    await runUrl(listener => inbox.downloadAllForOffline(listener, null)).catch(() => {});
-    return [...inbox.messages].filter(one => one.flags & Ci.nsMsgMessageFlags.Offline).length;
+    await download(inbox).catch(() => {});
+    return [...inbox.messages].filter(isOffline).length;
+  } else if (verb == "open-all") {
+    return (await inAllFolders(inbox, openFolder)).length;
+  } else if (verb == "download-all") {
+    return (await inAllFolders(inbox, download)).filter(isOffline).length;
+  } else if (verb == "count-sent") {
+    const sent = inbox.rootFolder.getFolderWithFlags(Ci.nsMsgFolderFlags.SentMail);
+    await openFolder(sent);
+    return [...sent.messages].length;
   } else if (verb == "read") {
     return readAll(services, inbox);
   } else if (verb == "search") {

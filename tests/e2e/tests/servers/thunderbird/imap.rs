@@ -37,6 +37,18 @@ user_pref("logging.config.sync", true);
 user_pref("logging.config.clear_on_startup", false);
 "#;
 
+impl Thunderbird {
+    /// Runs the steps with the account of bob on any server, without TLS and without a log.
+    #[track_caller]
+    pub(crate) fn works_by_imap(&self, port: u16, steps: &[&str]) -> Vec<usize> {
+        let preferences = format!(
+            "{PREFERENCES}user_pref(\"mail.server.server1.port\", {port});\n\
+             user_pref(\"logging.IMAP\", 0);\n"
+        );
+        self.runs(&preferences, &format!("\"password\":\"{PASSWORD}\""), steps)
+    }
+}
+
 /// The account of bob, and his Thunderbird. It uses the first server, and all else the second.
 pub(super) struct Scene {
     pub(super) servers: ServerPair,

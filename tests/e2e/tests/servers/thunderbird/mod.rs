@@ -1,19 +1,18 @@
-//! Thunderbird without a window, with a profile for one account.
-//!
-//! A script that runs at its start calls what its buttons call; see `work.cfg`. Thunderbird is
-//! restarted between the steps, so it knows only what it has saved about the server.
+//! Thunderbird with an account for POP3. It is restarted between the steps, so it knows only what
+//! it has saved about the server.
 
 mod cut;
 mod imap;
+mod program;
 
 use std::fmt::Write as _;
 use std::fs;
-use std::path::{Path, PathBuf};
 
 use cassmail_testbed::{
-    Conversation, Enclosure, Maildrop, Message, PASSWORD, Port, Server, Wire, say, written,
+    Conversation, Maildrop, Message, PASSWORD, Port, Server, Wire, say, written,
 };
 
+pub(crate) use self::program::Thunderbird;
 use crate::skip::installed;
 
 /// cassmail ends the header of the first two. Thunderbird quotes lines that begin with `From ` in
@@ -23,14 +22,6 @@ const CHANGED: [&str; 3] = [
     "header-lone-colons",
     "mbox-from-lines",
 ];
-
-/// The preferences of a profile without an account. Thunderbird asks only the domain itself for
-/// settings, not the database of its makers, and opens no dialog of its own.
-const WITHOUT_ACCOUNT: &str = r#"
-user_pref("mailnews.auto_config_url", "");
-user_pref("mail.provider.suppress_dialog_on_startup", true);
-user_pref("mail.shell.checkDefaultClient", false);
-"#;
 
 /// Thunderbird's numbers for the kinds of TLS.
 #[derive(Debug, Clone, Copy)]
@@ -120,90 +111,12 @@ pub(crate) struct PopAccount {
     pub(crate) certificate: Vec<u8>,
 }
 
-pub(crate) struct Thunderbird {
-    pub(crate) enclosure: Enclosure,
-    profile: PathBuf,
-}
-
 impl Thunderbird {
-    pub(crate) fn new(layers: PathBuf, folder: &Path) -> Self {
-        let enclosure = Enclosure::new(layers, folder.join("enclosure"));
-        enclosure.write(
-            "/usr/lib/thunderbird/cassmail.cfg",
-            concat!(include_str!("work.cfg"), include_str!("imap.js")),
-        );
-        let preferences = "/usr/lib/thunderbird/defaults/pref/autoconfig.js";
-        enclosure.write(preferences, include_str!("autoconfig.js"));
-        let profile = folder.join("profile");
-        fs::create_dir(&profile).expect("a temporary folder");
-        Self { enclosure, profile }
-    }
-
     /// Starts it, runs these steps, and waits until it has ended; returns the number of messages in
     /// its inbox after each step.
     #[track_caller]
     pub(crate) fn works(&self, account: &PopAccount, steps: &[&str]) -> Vec<usize> {
         self.runs(&preferences(account), &account_fields(account), steps)
-    }
-
-    /// Like [`Self::works`], but the profile has no account: Thunderbird first sets one up, and
-    /// also trusts `authority`, which is in PEM form.
-    #[track_caller]
-    pub(crate) fn sets_up(
-        &self,
-        address: &str,
-        password: &str,
-        authority: &str,
-        steps: &[&str],
-    ) -> Vec<usize> {
-        let authority: String = authority
-            .lines()
-            .filter(|line| !line.starts_with('-'))
-            .collect();
-        let fields = format!(
-            "\"address\":\"{address}\",\"password\":\"{password}\",\"authority\":\"{authority}\""
-        );
-        self.runs(WITHOUT_ACCOUNT, &fields, steps)
-    }
-
-    /// `fields` are those of the task in JSON that say which account to use.
-    #[track_caller]
-    fn runs(&self, preferences: &str, fields: &str, steps: &[&str]) -> Vec<usize> {
-        let preferences = quiet_preferences() + preferences;
-        fs::write(self.profile.join("user.js"), preferences).expect("free disk space");
-        let answer = self.profile.join("answer");
-        drop(fs::remove_file(&answer));
-        let task = format!(
-            "CASSMAIL_TASK={{\"answer\":\"{}\",{fields},\"steps\":{steps:?}}}",
-            answer.display()
-        );
-        let home = format!("HOME={}", self.profile.display());
-        let profile = self.profile.display().to_string();
-        let program = "/usr/lib/thunderbird/thunderbird";
-        let words = [
-            "env",
-            &task,
-            &home,
-            program,
-            "--headless",
-            "--no-remote",
-            "--profile",
-        ];
-        let ended = self
-            .enclosure
-            .run(&[&words, [profile.as_str()].as_slice()].concat());
-        let answer = fs::read_to_string(&answer).unwrap_or_default();
-        let counts = answer.strip_prefix("well ");
-        let counts = counts.unwrap_or_else(|| panic!("{fields} {steps:?}: {answer}\n{ended:?}"));
-        counts
-            .split(' ')
-            .map(|count| count.parse().expect("counts are numbers"))
-            .collect()
-    }
-
-    /// The subjects that its list of messages had at the step `list`, one in each line.
-    pub(crate) fn subjects(&self) -> String {
-        fs::read_to_string(self.profile.join("answer.subjects")).expect("the step has run")
     }
 
     /// The file with the messages of its account on this server.
@@ -258,22 +171,6 @@ fn preferences(account: &PopAccount) -> String {
     let mut text = String::new();
     for (name, value) in settings {
         let _ = writeln!(text, "user_pref(\"mail.{name}\", {value});");
-    }
-    text
-}
-
-/// There is no network, so its notices are switched off.
-fn quiet_preferences() -> String {
-    let mut text = String::new();
-    let quiet = [
-        "network.captive-portal-service.enabled",
-        "network.connectivity-service.enabled",
-        "datareporting.policy.dataSubmissionEnabled",
-        "extensions.update.enabled",
-        "app.update.enabled",
-    ];
-    for name in quiet {
-        let _ = writeln!(text, "user_pref(\"{name}\", false);");
     }
     text
 }

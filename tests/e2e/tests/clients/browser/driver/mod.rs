@@ -190,7 +190,13 @@ impl Browser {
     /// Replaces the text of the field with this name.
     #[track_caller]
     pub(super) fn fill(&self, name: &str, text: &str) {
-        let id = self.select(&format!("main [name={name}]:not([type=hidden])"));
+        self.type_into(&format!("main [name={name}]:not([type=hidden])"), text);
+    }
+
+    /// Replaces the text of the field with this CSS selector.
+    #[track_caller]
+    pub(super) fn type_into(&self, selector: &str, text: &str) {
+        let id = self.select(selector);
         self.send(Verb::ElementClear, &json!({ "id": id }));
         self.send(Verb::ElementSendKeys, &json!({ "id": id, "text": text }));
     }
