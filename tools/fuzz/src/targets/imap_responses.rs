@@ -1,8 +1,8 @@
 //! Splits the output of an IMAP session into responses, and lets `imap-codec` decode them: a
 //! decoder that others have written from the same RFCs.
 
-use imap_codec::ResponseCodec;
 use imap_codec::decode::Decoder as _;
+use imap_codec::{CommandCodec, ResponseCodec};
 
 use super::test_session::{lines, shown};
 
@@ -79,6 +79,10 @@ impl<'a> Response<'a> {
     }
 
     pub(super) fn check_syntax(&self) {
+        if let Some(result) = self.bytes.strip_prefix(b"* ESEARCH (TAG ") {
+            return check_extended_search(result);
+        }
+
         // `imap-codec` lacks the item of RFC 7889 3.1, which has the syntax of any other.
         let status = self.bytes.starts_with(b"* STATUS ").then(|| {
             let text = String::from_utf8_lossy(self.bytes);
@@ -97,6 +101,19 @@ impl<'a> Response<'a> {
             Err(error) => panic!("{error:?}: {}", shown(self.bytes)),
         }
     }
+}
+
+/// `imap-codec` lacks ESEARCH (RFC 4731 4), so its string, numbers and set are decoded as the keys
+/// of a search.
+fn check_extended_search(result: &[u8]) {
+    let mut keys = String::from_utf8_lossy(result).replace(") UID", ")");
+    for name in [" MIN ", " MAX ", " COUNT "] {
+        keys = keys.replace(name, " LARGER ");
+    }
+
+    let command = format!("a SEARCH (TEXT {keys}");
+    let decoded = CommandCodec::default().decode(command.as_bytes());
+    assert!(matches!(decoded, Ok(([], _))), "{}", shown(result));
 }
 
 /// The greatest depth of parentheses outside of quoted strings.
