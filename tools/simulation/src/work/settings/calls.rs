@@ -157,7 +157,9 @@ mod tests {
         "PUT accounts/*/password-source",
         // They change mail as the jobs for imports, polls and the queue do.
         "POST mailboxes/*/import/begin",
+        "POST mailboxes/*/import/check",
         "POST mailboxes/*/import/end",
+        "POST mailboxes/*/import/folders",
         "PUT mailboxes/*/import/messages/*",
         "DELETE mailboxes/*/messages/*",
         "POST mailboxes/*/remove",
