@@ -106,6 +106,8 @@ const CASES: &[Case] = &[
     ("/domains/CLINIC/quota", SIZE),
     ("/domains/CLINIC/retention", DAYS),
     ("/domains/CLINIC/sending-limits", RATE),
+    ("/domains/CLINIC/trash", &[("days", WRONG)]),
+    ("/nodes/trash", &[("days", "366")]),
     ("/inbound/rules/add?for=CLINIC", &[("sender", WRONG)]),
     ("/inbound/rules/marked?for=CLINIC", &[("account", WRONG)]),
     ("/new/relay", &[("account", ANN), ("who", WRONG)]),
