@@ -9,7 +9,7 @@ use std::sync::Arc;
 use cassmail_mail::Uidl;
 use cassmail_server::print::messages;
 
-use super::links::resolve_within;
+use super::links::check_owners;
 use super::message_file::MessageFile;
 use super::run::SourceList;
 
@@ -55,8 +55,7 @@ impl MessageFiles {
         match self {
             Self::Maildir(folder, files) => {
                 let path = folder.join(&files[place]);
-                let message =
-                    resolve_within(folder, &path).and_then(|path| MessageFile::open(&path));
+                let message = check_owners(&path).and_then(|()| MessageFile::open(&path));
                 message.map_err(|error| {
                     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
                 })

@@ -89,6 +89,7 @@ pub(super) fn add(mailbox: &mut FileMailbox, folder: &FolderDirectory) -> anyhow
     let MessageFiles::Maildir(directory, files) = &mailbox.files else {
         return Ok(());
     };
+    check_no_link_leaves(directory, files)?;
     let uid_list = read_uid_list(directory)?;
     let keywords = read_optional(directory, "dovecot-keywords", KeywordNames::read)?;
     let keywords = keywords.unwrap_or_default();
@@ -154,6 +155,17 @@ pub(super) fn add(mailbox: &mut FileMailbox, folder: &FolderDirectory) -> anyhow
              keep dates",
             messages(copied_files)
         ));
+    }
+    Ok(())
+}
+
+fn check_no_link_leaves(directory: &Path, files: &[Box<Path>]) -> anyhow::Result<()> {
+    let parts = maildir::MESSAGE_FOLDERS
+        .iter()
+        .map(|part| directory.join(part));
+    let paths = parts.chain(files.iter().map(|file| directory.join(file)));
+    for link in paths.filter(|path| path.is_symlink()) {
+        resolve_within(directory, &link).with_context(|| link.display().to_string())?;
     }
     Ok(())
 }

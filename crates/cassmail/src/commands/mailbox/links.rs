@@ -5,7 +5,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-/// Resolves a path below `directory`, unless a link leads out of that, or to nothing.
+/// Resolves a path below `directory`, unless a link leads out of that, or to nothing. An import of
+/// folders reads a copy, in which the owners may have changed.
 pub(super) fn resolve_within(directory: &Path, path: &Path) -> io::Result<PathBuf> {
     let target = match path.canonicalize() {
         Err(_) if path.is_symlink() => None,
@@ -21,19 +22,20 @@ pub(super) fn resolve_within(directory: &Path, path: &Path) -> io::Result<PathBu
     })
 }
 
-/// Fails if a link in the path of a source is of another user than its target, and not of root.
-pub(super) fn check_owners(source: &Path) -> anyhow::Result<()> {
-    for path in source.ancestors() {
+/// Fails if a link in a path is of another user than its target, and not of root.
+pub(super) fn check_owners(whole_path: &Path) -> io::Result<()> {
+    for path in whole_path.ancestors().filter(|path| path.is_symlink()) {
         // The import reports a path that it cannot read.
         let (Ok(link), Ok(target)) = (path.symlink_metadata(), path.metadata()) else {
             continue;
         };
-        anyhow::ensure!(
-            link.uid() == 0 || link.uid() == target.uid(),
-            "{} is a symbolic link to the files of another user; if that is intended, name its \
-             target",
-            path.display()
-        );
+        if link.uid() != 0 && link.uid() != target.uid() {
+            return Err(io::Error::other(format!(
+                "{} is a symbolic link to the files of another user; if that is intended, give it \
+                 to root with chown -h",
+                path.display()
+            )));
+        }
     }
     Ok(())
 }

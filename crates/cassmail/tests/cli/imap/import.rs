@@ -149,10 +149,20 @@ fn no_link_lets_an_import_read_the_files_of_others() {
                 "{refused:?}"
             );
         }
-        assert!(
-            import(&server, &["--folders"])
-                .stdout
-                .contains("has 3 messages")
-        );
+        for folder in ["INBOX", "Gesendet"] {
+            let listed = server.run(&["mailbox", "list", BOB, "--folder", folder]);
+            assert_eq!(listed.done(), "", "{link}");
+        }
     }
+}
+
+#[test]
+fn without_the_option_a_link_to_a_file_of_the_same_owner_is_followed() {
+    let server = awaiting("imap.enabled = true");
+    write(&server, "../disk/1.a", "Subject: elsewhere\n\n");
+    symlink(server.path("disk/1.a"), server.path("Maildir/cur/1.a")).unwrap();
+
+    let imported = import(&server, &["--final"]);
+
+    assert!(imported.done().contains("has 2 messages"), "{imported:?}");
 }
