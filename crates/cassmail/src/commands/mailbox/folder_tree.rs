@@ -50,6 +50,11 @@ impl FolderTree {
         let (mut directories, links) = find_directories(root)?;
         directories.retain(|directory| root.join(directory) != inbox);
         check_no_dirname(root, &directories)?;
+        let nested = directories.iter().find(|path| dotted_name(path).is_none());
+        if let Some(nested) = nested {
+            check_is_of_dovecot(root, &inbox, nested)?;
+        }
+
         let left_out =
             |link: &PathBuf| format!("{} is left out: it is a symbolic link", quoted(link));
         let mut losses: Vec<_> = links.iter().map(left_out).collect();
@@ -71,11 +76,11 @@ impl FolderTree {
             folders.push(FolderDirectory::read(FolderName::inbox(), inbox.clone())?);
         }
 
-        let is_nested = directories.iter().any(|path| dotted_name(path).is_none());
+        let separator = if nested.is_some() { b'/' } else { b'.' };
         Ok(Self {
             source: source_name(&inbox),
             folders,
-            subscriptions: subscriptions(root, if is_nested { b'/' } else { b'.' }, names)?,
+            subscriptions: subscriptions(root, separator, names)?,
             losses,
         })
     }
@@ -162,10 +167,25 @@ fn check_is_top(root: &Path, inbox: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Only Dovecot has folders whose directories begin with no dot. Without its files, these may be
+/// accounts: one with the name "new" makes a domain look like a Maildir.
+fn check_is_of_dovecot(root: &Path, inbox: &Path, nested: &Path) -> anyhow::Result<()> {
+    if !root.join(TOP_MARK).exists() && !inbox.join(UID_LIST).exists() {
+        bail!(
+            "{} may be the Maildir of another account; correct the path, or if it is a folder, \
+             create the file {}",
+            quoted(&root.join(nested)),
+            root.join(TOP_MARK).display()
+        );
+    }
+    Ok(())
+}
+
 /// The directories of all folders below `root`, and the links that give them further names; both
 /// relative to it and sorted.
 fn find_directories(root: &Path) -> anyhow::Result<(Vec<PathBuf>, Vec<PathBuf>)> {
-    let (mut found, mut links) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut links = Vec::new();
     let mut unread = vec![PathBuf::new()];
     while let Some(parent) = unread.pop() {
         for name in subdirectories(&root.join(&parent))? {
@@ -284,6 +304,12 @@ mod tests {
     use super::*;
 
     fn maildir(directories: &[&str]) -> tempfile::TempDir {
+        let root = without_files(directories);
+        fs::write(root.path().join(TOP_MARK), "").unwrap();
+        root
+    }
+
+    fn without_files(directories: &[&str]) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
         for directory in directories {
             fs::create_dir_all(root.path().join(directory)).unwrap();
@@ -363,13 +389,18 @@ mod tests {
 
     #[test]
     fn a_directory_above_a_maildir_is_refused() {
-        // An account with the name "new" makes a domain look like a Maildir.
-        for directories in [["ann/cur", "ben/cur"], ["ann/cur", "new"]] {
-            let root = maildir(&directories);
-            fs::write(root.path().join("ann").join(TOP_MARK), "").unwrap();
+        for directories in [
+            ["ann/cur", "ben/cur"],
+            ["ann/cur", "new"],
+            ["Maildir/cur", "x"],
+        ] {
+            let root = without_files(&directories);
             assert!(FolderTree::read(root.path()).is_err(), "{directories:?}");
         }
-        assert!(FolderTree::read(maildir(&["Maildir/cur"]).path()).is_err());
+
+        let root = maildir(&["cur", "ann/cur"]);
+        fs::write(root.path().join("ann").join(TOP_MARK), "").unwrap();
+        assert!(FolderTree::read(root.path()).is_err());
     }
 
     #[test]
@@ -387,7 +418,6 @@ mod tests {
     fn other_formats_of_dovecot_are_refused_with_the_way_to_convert_them() {
         for directories in [["mailboxes", "storage"], ["INBOX/x/cur", "Sent/x/cur"]] {
             let root = maildir(&directories);
-            fs::write(root.path().join(TOP_MARK), "").unwrap();
             let error = FolderTree::read(root.path()).err().unwrap();
             assert!(error.to_string().contains("doveadm backup"), "{error}");
         }
