@@ -199,7 +199,7 @@ impl Core {
 
 /// Attempts to adopt the UIDs of one source have one hash, so they are no rivals.
 fn claim_hash(adopted: &AdoptedUids) -> i64 {
-    i64::from(adopted.source) + 1
+    adopted.source.wrapping_add(1).cast_signed()
 }
 
 /// Whether a server or another adoption has begun to give UIDs, and has not finished.

@@ -98,7 +98,7 @@ pub struct AdoptedUids {
     pub uid_next: Uid,
     /// Identifies where the UIDs come from, so that concurrent adoptions from two sources never
     /// mix. A `copy` has zero.
-    pub source: u32,
+    pub source: u64,
 }
 
 impl AdoptedUids {

@@ -33,6 +33,8 @@ pub struct OldNumbering {
 /// The UIDs of a folder on an old server, as the last import has seen them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportedUids {
+    /// The name of their source.
+    pub source: ImportDigest,
     /// The UIDVALIDITY and the UIDNEXT.
     pub numbering: OldNumbering,
     /// The unique ID of each message here, with its UID there.
@@ -66,6 +68,7 @@ impl ImportedUids {
         let mut value = [validity.0.get(), uid_next.get()]
             .map(u32::to_be_bytes)
             .concat();
+        value.extend(self.source.0.to_be_bytes());
         for (message, uid) in &self.uids {
             value.extend(message.0.to_be_bytes());
             value.extend(uid.get().to_be_bytes());
@@ -75,7 +78,8 @@ impl ImportedUids {
 
     fn decode(value: &[u8]) -> Option<Self> {
         let (&validity, rest) = value.split_first_chunk()?;
-        let (&uid_next, mut rest) = rest.split_first_chunk()?;
+        let (&uid_next, rest) = rest.split_first_chunk()?;
+        let (&source, mut rest) = rest.split_first_chunk()?;
         let numbering = OldNumbering {
             validity: UidValidity(NonZeroU32::new(u32::from_be_bytes(validity))?),
             uid_next: Uid::new(u32::from_be_bytes(uid_next))?,
@@ -89,7 +93,11 @@ impl ImportedUids {
             uids.push((message, Uid::new(u32::from_be_bytes(uid))?));
             rest = after_uid;
         }
-        Some(Self { numbering, uids })
+        Some(Self {
+            source: ImportDigest(u64::from_be_bytes(source)),
+            numbering,
+            uids,
+        })
     }
 }
 
@@ -192,15 +200,16 @@ mod tests {
     #[test]
     fn imported_uids_keep_their_format() {
         let uids = ImportedUids {
+            source: ImportDigest(9),
             numbering: OldNumbering {
                 validity: UidValidity(NonZeroU32::MAX),
                 uid_next: Uid::new(3).unwrap(),
             },
             uids: vec![(ImportDigest(7), Uid::FIRST)],
         };
-        let value = b"\xff\xff\xff\xff\0\0\0\x03\0\0\0\0\0\0\0\x07\0\0\0\x01";
+        let value = b"\xff\xff\xff\xff\0\0\0\x03\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\x07\0\0\0\x01";
         assert_eq!(uids.encode(), value);
         assert_eq!(ImportedUids::decode(value), Some(uids));
-        assert_eq!(ImportedUids::decode(&value[..19]), None);
+        assert_eq!(ImportedUids::decode(&value[..27]), None);
     }
 }

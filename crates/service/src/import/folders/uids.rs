@@ -68,6 +68,7 @@ impl Importer {
         let pending = numbering.filter(|numbering| here.validity != Some(numbering.validity));
         let uids = messages().filter_map(|(&unique_id, message)| Some((unique_id, message.uid?)));
         let pending = pending.map(|numbering| ImportedUids {
+            source: ImportDigest::of_name(&old.source),
             numbering,
             uids: uids.collect(),
         });
@@ -104,6 +105,7 @@ impl Importer {
                 folders,
                 folder,
                 uids: uids.collect(),
+                source: old.source,
                 old: old.numbering,
                 is_closed,
             };
@@ -160,6 +162,7 @@ struct Handover<'a> {
     folders: &'a dyn MailFolders,
     folder: FolderKey,
     uids: BTreeMap<MessageId, Uid>,
+    source: ImportDigest,
     old: OldNumbering,
     is_closed: bool,
 }
@@ -178,7 +181,7 @@ impl Handover<'_> {
         let adopted = AdoptedUids {
             uids: self.uids,
             uid_next,
-            source: self.old.validity.0.get(),
+            source: self.source.0 ^ u64::from(self.old.validity.0.get()),
         };
         match self.folders.adopt_uids(self.folder, adopted).await {
             Err(error) if error.kind() == ErrorKind::Conflict => Ok(false),
