@@ -152,10 +152,8 @@ async fn folders_and_uids_that_contradict_themselves_are_refused() {
 async fn a_folder_takes_mail_only_after_a_list_has_named_it() {
     let api = TestApi::with_accounts().await;
     let folder = json!({ "name": "Work" });
-    let (begin, messages) = (
-        format!("{IMPORT}/begin"),
-        json!({ "uidls": ["a"], "folder": folder }),
-    );
+    let begin = format!("{IMPORT}/begin");
+    let messages = json!({ "uidls": ["a"], "folder": folder });
     api.post(&begin, &messages).await.problem(404);
 
     let list = json!({ "source": "old", "folders": [folder], "is_last": true });

@@ -20,6 +20,7 @@ use cassmail_service::{
     Quotas, RetentionWorker, ServiceOptions, Services, SmtpHandler, SmtpService, TraceRecorder,
 };
 use cassmail_smtp::server::{Options, Role, Session as SmtpSession};
+use cassmail_store::sets::{LoginDay, put_last_imap_logins};
 use cassmail_store::{MemoryStore, Store};
 use cassmail_telemetry::Metrics;
 use cassmail_wire::{
@@ -271,6 +272,16 @@ impl TestNode {
             metrics,
             options,
         }
+    }
+
+    /// Records that an account has used IMAP today, and returns its ID.
+    pub(crate) async fn record_imap_login(&self, user: &str) -> AccountId {
+        let found = self.directory.account(&address(user)).await;
+        let account = found.unwrap().unwrap();
+
+        let logins = vec![(account, LoginDay::of(self.clock.wall()))];
+        put_last_imap_logins(&*self.store, logins).await.unwrap();
+        account
     }
 
     /// Creates an account with the common password.

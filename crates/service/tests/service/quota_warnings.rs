@@ -6,7 +6,6 @@ use std::time::Duration;
 use cassmail_faulty_store::{At, FaultyStore, InjectedFault, Script};
 use cassmail_mail::{Clock as _, UnixTime};
 use cassmail_store::directory::SelfService;
-use cassmail_store::sets::{LoginDay, put_last_imap_logins};
 use cassmail_store::traces::{EventKind, TraceKey, TraceQuery};
 use cassmail_store::{ErrorKind, MemoryStore, Reason};
 
@@ -253,16 +252,7 @@ async fn a_warning_is_in_the_message_trace_of_its_mailbox() {
 #[tokio::test]
 async fn a_user_of_imap_is_told_to_empty_folders() {
     let node = warning_node(MemoryStore::new(), &Script::new()).await;
-    let bob = node
-        .directory
-        .account(&address(BOB))
-        .await
-        .unwrap()
-        .unwrap();
-    let today = LoginDay::of(node.clock.wall());
-    put_last_imap_logins(&*node.store, vec![(bob, today)])
-        .await
-        .unwrap();
+    node.record_imap_login(BOB).await;
 
     assert!(warnings_after(&node, 45).await.is_empty());
 

@@ -256,7 +256,8 @@ async fn a_list_without_folders_removes_nothing_that_may_have_been_filed() {
         ..OldMailbox::default()
     };
 
-    let (importer, ann) = (&node.services.importer, address("ann"));
+    let importer = &node.services.importer;
+    let ann = address("ann");
     importer.begin(&ann, &empty_inbox).await.unwrap();
     importer.end(&ann, Opening::Now).await.unwrap();
 

@@ -178,7 +178,8 @@ impl Folder {
     }
 
     async fn import(&self, node: &TestNode, name: &str) -> Result<(), AdministrationError> {
-        let (importer, ann) = (&node.services.importer, address("ann"));
+        let importer = &node.services.importer;
+        let ann = address("ann");
         let listed = |(&uid, file): (&u32, &File)| {
             let unique_id = if name == "INBOX" {
                 format!("{uid:08x}{:08x}", self.validity)

@@ -13,7 +13,7 @@ use crate::command::{SortCriterion, SortKey};
 /// criterion, the first 160 bytes of each subject count.
 const MAX_TEXTS_SIZE: usize = 16_000_000;
 
-/// This many bytes of each text count, however many messages there are.
+/// Minimum number of bytes that are compared of each text.
 const MIN_TEXT_SIZE: usize = 16;
 
 pub(super) struct SortTable {

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use cassmail_mail::{AccountId, Clock as _, StandardFolder};
+use cassmail_mail::{AccountId, StandardFolder};
 use cassmail_service::InboundMode::Mark;
 use cassmail_service::administration::mail::{Marked, RulesScope};
-use cassmail_store::sets::{LoginDay, put_last_imap_logins};
 
 use super::{BOB, CAROL, NAMELESS, PLAIN, SHOP, UNVERIFIED, checking, last_mark, message, send};
-use crate::node::{TestNode, address};
+use crate::node::TestNode;
 
 /// A node that puts marked mail into Junk, on which only Bob has logged in by IMAP.
 async fn with_junk() -> (TestNode, AccountId) {
@@ -18,16 +17,7 @@ async fn with_junk() -> (TestNode, AccountId) {
         .set_marked(&RulesScope::Server, Some(Marked::Junk));
     marked.await.unwrap();
 
-    let bob = node
-        .directory
-        .account(&address(BOB))
-        .await
-        .unwrap()
-        .unwrap();
-    let today = LoginDay::of(node.clock.wall());
-    put_last_imap_logins(&*node.store, vec![(bob, today)])
-        .await
-        .unwrap();
+    let bob = node.record_imap_login(BOB).await;
     (node, bob)
 }
 

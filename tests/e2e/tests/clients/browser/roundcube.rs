@@ -103,7 +103,8 @@ fn roundcube_logs_in_sorts_searches_opens_an_attachment_replies_and_moves() {
     phone.append("()", b"Subject: Rota\r\n\r\ntext\r\n");
     phone.append("()", WITH_ATTACHMENT.as_bytes());
 
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_port();
     let roundcube = start_roundcube(layers, folder.path(), &server, port);
     let home = format!("http://127.0.0.1:{port}/");
     browser.open(&home);
