@@ -152,9 +152,6 @@ pub struct OldMessageInfo {
     /// Its flags, separated by spaces, if the list names its folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub flags: Option<String>,
-    /// Its INTERNALDATE in seconds since 1970, if the list names its folder.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub date: Option<i64>,
 }
 
 /// What happens to imported messages that a whole list does not have, also to doubtful ones.

@@ -206,7 +206,6 @@ fn old_mailbox(sent: OldMailboxInfo) -> ApiResult<OldMailbox> {
             digest: optional("digest", details.digest.as_deref())?,
             uid: details.uid.map(&mut checked_uid).transpose()?,
             flags: flags(details.flags.as_deref())?,
-            date: details.date.map(|seconds| InternalDate { seconds }),
         })
     });
     Ok(OldMailbox {

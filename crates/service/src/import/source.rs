@@ -1,7 +1,7 @@
 //! What a source tells about its messages before any of them is sent.
 
 use cassmail_formats::MessageDigest;
-use cassmail_mail::{Flags, FolderName, InternalDate, Uid, Uidl};
+use cassmail_mail::{Flags, FolderName, Uid, Uidl};
 use cassmail_pop3::client::ServerUrl;
 use cassmail_store::sets::{ImportDigest, OldNumbering};
 
@@ -54,8 +54,6 @@ pub struct OldMessage {
     pub uid: Option<Uid>,
     /// Its flags. They count only if the list names its folder.
     pub flags: Flags,
-    /// Its INTERNALDATE, if that is known.
-    pub date: Option<InternalDate>,
 }
 
 /// What happens to imported messages that an inbox does not list.
@@ -102,7 +100,6 @@ impl From<Uidl> for OldMessage {
             digest: None,
             uid: None,
             flags: Flags::default(),
-            date: None,
         }
     }
 }

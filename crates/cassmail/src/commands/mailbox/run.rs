@@ -192,10 +192,6 @@ impl Destination<'_> {
                 .and_then(|imap| imap.uid)
                 .map(Uid::get),
             flags: message.imap.as_deref().and_then(ImapDetails::flag_names),
-            date: message
-                .imap
-                .as_ref()
-                .and_then(|imap| Some(imap.date?.seconds)),
         });
         let uidls = list.messages.iter().map(|one| one.unique_id.to_string());
         let old = OldMailboxInfo {

@@ -236,16 +236,6 @@ async fn no_second_folder_gets_the_uidvalidity_of_an_imported_one() {
 }
 
 #[tokio::test]
-async fn files_with_other_names_are_recognized_by_their_uids() {
-    let (node, mut old) = with_imported(&["Work", "Gesendet"]).await;
-
-    old.rename_files();
-    old.import(&node, Opening::Now).await.unwrap();
-
-    assert_eq!(overview(&node).await, old.overview());
-}
-
-#[tokio::test]
 async fn a_list_without_folders_removes_nothing_that_may_have_been_filed() {
     let node = with_ann().await;
     let old = OldServer::with_mail(&["INBOX"]);

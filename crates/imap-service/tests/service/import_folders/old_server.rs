@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
-use cassmail_mail::{Attributes, Flags, InternalDate, Random, Uid, UidValidity, Uidl, UnixTime};
+use cassmail_mail::{Attributes, Flags, Random, Uid, UidValidity, Uidl, UnixTime};
 use cassmail_service::administration::AdministrationError;
 use cassmail_service::{
     ImportReport, ImportState, OldFolder, OldFolderList, OldMailbox, OldMessage, Opening,
@@ -29,8 +29,6 @@ pub(super) struct OldServer {
 struct Folder {
     validity: u32,
     last_uid: u32,
-    /// The end of the names of its files.
-    host: String,
     /// By their UIDs.
     messages: BTreeMap<u32, File>,
 }
@@ -65,13 +63,6 @@ impl OldServer {
     pub(super) fn rename(&mut self, name: &str, new_name: &'static str) {
         let folder = self.folders.remove(name).unwrap();
         self.folders.insert(new_name, folder);
-    }
-
-    /// Gives all files other names, as a conversion does.
-    pub(super) fn rename_files(&mut self) {
-        for folder in self.folders.values_mut() {
-            folder.host.push('2');
-        }
     }
 
     pub(super) fn skip_uids(&mut self, name: &'static str, count: u32) {
@@ -153,7 +144,6 @@ impl OldServer {
         self.folders.entry(name).or_insert(Folder {
             validity: 1_600_000_000 + self.counter,
             last_uid: 0,
-            host: "old".to_owned(),
             messages: BTreeMap::new(),
         })
     }
@@ -184,13 +174,10 @@ impl Folder {
             let unique_id = if name == "INBOX" {
                 format!("{uid:08x}{:08x}", self.validity)
             } else {
-                format!("{}.{}", file.number, self.host)
+                format!("{}.old", file.number)
             };
             OldMessage {
                 uid: Uid::new(uid),
-                date: Some(InternalDate {
-                    seconds: file.number.into(),
-                }),
                 flags: Flags::from_names(file.flags.split_whitespace()).unwrap(),
                 ..OldMessage::from(unique_id.parse::<Uidl>().unwrap())
             }
@@ -213,7 +200,6 @@ impl Folder {
             let time = UnixTime::from_secs(START.as_secs() - 86_400 + u64::from(file.number));
             let attributes = Attributes {
                 flags: listed.flags,
-                date: listed.date,
                 ..Attributes::of_new_mail()
             };
             let writer = importer.folder_message(&ann, &name, listed.unique_id, time, attributes);

@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 
 use cassmail_mail::{AccountId, Address, FolderKey, FolderName, MessageId, StandardFolder};
 use cassmail_store::ReadScope;
-use cassmail_store::folders::{FolderList, add_folder, folder_entry, uid_list_if_any};
+use cassmail_store::folders::{FolderList, add_folder, folder_entry};
 use cassmail_store::sets::{ImportDigest, ImportedFolder, removed_imports_among};
 
 use super::{MatchedFolder, UniqueIdScope};
@@ -53,9 +53,6 @@ impl Importer {
             let mut withdrawn = decide_vanished(gone.collect(), old, folder, target, &mut plan);
             withdrawn.append(&mut second_copies);
             self.withdraw(address, target.key, &withdrawn).await?;
-        } else if plan.messages.contains(&ImportState::Missing) {
-            self.recognize_by_uid(target, old, folder, &mut plan)
-                .await?;
         }
         if plan.messages.contains(&ImportState::Missing) {
             self.show_folder(account, target.key, &folder.name).await?;
@@ -88,40 +85,6 @@ impl Importer {
             None => ImportState::Missing,
         };
         Ok(unique_ids.iter().map(state).collect())
-    }
-
-    /// Finds the messages whose files have other names than before, as after a new conversion. A
-    /// UID alone is no proof: another account, or a restored server, may have given it, too.
-    async fn recognize_by_uid(
-        &self,
-        target: ImportedFolder,
-        old: &OldMailbox,
-        folder: &OldFolder,
-        plan: &mut ImportPlan,
-    ) -> AdminResult<()> {
-        let is_own = target.source == Some(ImportDigest::of_name(&old.source));
-        let old_validity = folder.numbering.map(|numbering| numbering.validity);
-        let here = uid_list_if_any(&*self.administration.store, target.key).await?;
-        let Some(here) = here.filter(|here| is_own && here.validity == old_validity) else {
-            return Ok(());
-        };
-
-        let mut by_uid = HashMap::new();
-        for (&id, entry) in &here.messages {
-            by_uid.extend(
-                entry
-                    .uid
-                    .map(|uid| (uid, (id, entry.attributes.date_of(id)))),
-            );
-        }
-        for (message, state) in old.messages.iter().zip(&mut plan.messages) {
-            if let Some(&(id, date)) = message.uid.and_then(|uid| by_uid.get(&uid))
-                && message.date == Some(date)
-            {
-                *state = ImportState::Listed(id.minted_at());
-            }
-        }
-        Ok(())
     }
 
     /// Brings a folder back that its owner has deleted, before it gets new mail.
