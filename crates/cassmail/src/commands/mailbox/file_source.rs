@@ -114,7 +114,10 @@ impl<'a> FileSource<'a> {
         let Files::Folders(path) = self.files else {
             return Ok(None);
         };
-        let tree = FolderTree::read(&source_path(path, &account.old_address)?);
+        let maildir = source_path(path, &account.old_address)?;
+        links::check_is_no_link(&maildir, path).map_err(Failure::failed)?;
+
+        let tree = FolderTree::read(&maildir);
         tree.map(Some).map_err(|error| failure_for(account, error))
     }
 

@@ -184,6 +184,7 @@ pub(super) fn name_of(file: &Path) -> &[u8] {
 }
 
 fn digest_of(path: &Path) -> io::Result<MessageDigest> {
+    links::check_owners(path)?;
     let mut file = io::BufReader::with_capacity(64 * 1024, File::open(path)?);
     let mut digester = Digester::default();
     while let piece @ [_, ..] = file.fill_buf()? {

@@ -14,6 +14,7 @@ use cassmail_server::print::{self, messages};
 use flate2::bufread::MultiGzDecoder;
 
 use super::files::{FileMailbox, MboxPart, MessageFiles, changed_ids, source_name};
+use super::links;
 use super::run::{SourceList, SourceMessage};
 
 /// Whether messages that are marked as deleted are imported.
@@ -85,6 +86,8 @@ fn open_as_it_is(path: &Path) -> anyhow::Result<File> {
             ));
         }
     };
+
+    links::check_owners(path)?;
     Ok(File::open(path)?)
 }
 
