@@ -68,7 +68,7 @@ pub use dovecot::Dovecot;
 pub use enclosure::{EnclosedProgram, Enclosure, layers, library};
 pub use files::{create_folder, read_log, set_mode, tail};
 pub use http::{ask, ask_with, http_request, monitoring_page};
-pub use imap::{FetchedItems, ImapClient, ImapValue};
+pub use imap::{FetchedItems, ImapClient, ImapConnection, ImapValue, Responses, fetched_items};
 pub use instance::Instance;
 pub use keyspace::Keyspace;
 pub use later::faketime;

@@ -1,10 +1,11 @@
 //! A strict IMAP client, which returns parsed values and unchanged bytes.
 
+mod connection;
 mod value;
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 
+pub use self::connection::{ImapConnection, Responses};
 pub use self::value::ImapValue;
 use crate::{PASSWORD, Port, Server, Wire};
 
@@ -15,7 +16,7 @@ pub type FetchedItems = BTreeMap<String, ImapValue>;
 /// returns the refusal.
 #[derive(Debug)]
 pub struct ImapClient {
-    stream: BufReader<Wire>,
+    connection: ImapConnection,
 }
 
 impl ImapClient {
@@ -45,9 +46,8 @@ impl ImapClient {
     #[track_caller]
     fn log_in(wire: Wire, user: &str, password: &str) -> Result<Self, String> {
         let mut client = Self {
-            stream: BufReader::new(wire),
+            connection: ImapConnection::greeted(wire).expect("a greeting"),
         };
-        assert!(client.response().starts_with(b"* OK "), "no greeting");
 
         client.try_command(format!("LOGIN {user} \"{password}\""))?;
         client.try_command("SELECT INBOX")?;
@@ -72,25 +72,19 @@ impl ImapClient {
     /// The completion without its tag, unless it is OK; or the BYE that comes instead of one.
     #[track_caller]
     pub fn try_command(&mut self, command: impl AsRef<[u8]>) -> Result<Vec<Vec<u8>>, String> {
-        self.send(&[b"tag ", command.as_ref()].concat());
-        self.complete()
+        self.connection.try_command(command).expect("a completion")
     }
 
     /// Begins IDLE, runs `change`, and waits for a response that ends with this word.
     #[track_caller]
     pub fn idle_until(&mut self, ending: &str, change: impl FnOnce()) {
-        self.send(b"tag IDLE");
-        while !self.response().starts_with(b"+") {}
+        self.connection.begin_idle().expect("the beginning of IDLE");
 
         change();
-        while !self
-            .response()
-            .trim_ascii_end()
-            .ends_with(ending.as_bytes())
-        {}
+        let mut response = || self.connection.response().expect("a response");
+        while !response().trim_ascii_end().ends_with(ending.as_bytes()) {}
 
-        self.send(b"DONE");
-        self.complete().expect("the end of IDLE");
+        self.connection.end_idle().expect("the end of IDLE");
     }
 
     /// The UIDVALIDITY of the INBOX, which is selected again for that.
@@ -192,62 +186,10 @@ impl ImapClient {
         self.command("SELECT INBOX");
         lines
     }
-
-    #[track_caller]
-    fn send(&mut self, line: &[u8]) {
-        let wire = self.stream.get_mut();
-        let written = wire.write_all(&[line, b"\r\n"].concat());
-        written
-            .and_then(|()| wire.flush())
-            .expect("the server reads");
-    }
-
-    /// Reads the responses up to the completion of the command.
-    #[track_caller]
-    fn complete(&mut self) -> Result<Vec<Vec<u8>>, String> {
-        let mut responses = Vec::new();
-        loop {
-            let response = self.response();
-            match response.strip_prefix(b"tag ") {
-                Some(completion) if completion.starts_with(b"OK ") => return Ok(responses),
-                Some(completion) => return Err(completion.escape_ascii().to_string()),
-                None if response.starts_with(b"* BYE ") && self.is_closed() => {
-                    return Err(response.escape_ascii().to_string());
-                }
-                None => responses.push(response),
-            }
-        }
-    }
-
-    /// Waits for more input, or for the end of the connection.
-    fn is_closed(&mut self) -> bool {
-        self.stream.fill_buf().map_or(true, <[u8]>::is_empty)
-    }
-
-    /// Reads a line, and the literals and lines that continue it.
-    #[track_caller]
-    fn response(&mut self) -> Vec<u8> {
-        let mut response = Vec::new();
-        loop {
-            let mut line = Vec::new();
-            let read = self.stream.read_until(b'\n', &mut line);
-            read.expect("a response");
-            assert!(line.ends_with(b"\r\n"), "cut off: {}", line.escape_ascii());
-            response.extend(&line);
-
-            let Some(size) = literal_size(&line) else {
-                return response;
-            };
-            let mut literal = vec![0; size];
-            let read = self.stream.read_exact(&mut literal);
-            read.expect("a whole literal");
-            response.extend(literal);
-        }
-    }
 }
 
 /// The items of each FETCH among these responses.
-fn fetched_items(responses: &[Vec<u8>]) -> Vec<FetchedItems> {
+pub fn fetched_items(responses: &[Vec<u8>]) -> Vec<FetchedItems> {
     let is_fetch = |response: &&Vec<u8>| word(response, 2) == Some(b"FETCH");
     let named_items = |response: &Vec<u8>| {
         let values = ImapValue::parse_line(response);
@@ -261,10 +203,4 @@ fn fetched_items(responses: &[Vec<u8>]) -> Vec<FetchedItems> {
 
 fn word(response: &[u8], index: usize) -> Option<&[u8]> {
     response.split(u8::is_ascii_whitespace).nth(index)
-}
-
-/// The size of the literal that follows a line, if one does.
-fn literal_size(line: &[u8]) -> Option<usize> {
-    let mut pieces = line.strip_suffix(b"}\r\n")?.rsplit(|&byte| byte == b'{');
-    str::from_utf8(pieces.next()?).ok()?.parse().ok()
 }
