@@ -1,8 +1,10 @@
 //! The SCRAM keys of a password, and how a proof is verified with them.
 
 use std::fmt;
+use std::num::NonZeroU32;
 use std::str::FromStr;
 
+use aws_lc_rs::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cassmail_mail::Secret;
@@ -133,10 +135,11 @@ fn salted_password(password: &Secret, salt: &[u8], iterations: u32) -> [u8; 32] 
     salted(saslprep(password.expose()).as_bytes(), salt, iterations)
 }
 
-/// `Hi` of RFC 5802 2.2.
+/// `Hi` of RFC 5802 2.2. On processors without SHA instructions, AWS-LC is faster than `sha2`.
 fn salted(password: &[u8], salt: &[u8], iterations: u32) -> [u8; 32] {
+    let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
     let mut salted = [0; 32];
-    pbkdf2::pbkdf2_hmac::<Sha256>(password, salt, iterations, &mut salted);
+    pbkdf2::derive(PBKDF2_HMAC_SHA256, iterations, salt, password, &mut salted);
     salted
 }
 
