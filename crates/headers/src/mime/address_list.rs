@@ -1,7 +1,7 @@
 //! Reads the addresses of a field with their names and groups (RFC 5322 3.4).
 
 use super::budget::{Strings, compact};
-use super::words::{Token, single_spaced, tokens, words};
+use super::words::{Token, joined_words, single_spaced, tokens, words};
 use crate::addresses::{angle_in, split_piece};
 use crate::parameters::Quoting;
 
@@ -95,7 +95,7 @@ fn mailbox(piece: &[u8]) -> Option<Address> {
         let address = split_once(after, b'>').map_or(after, |(address, _)| address);
         return Some(match split_once(address, b':') {
             Some((route, address)) if route.trim_ascii_start().starts_with(b"@") => {
-                let route = compact(words(route).flatten().collect());
+                let route = compact(joined_words(route));
                 new_mailbox(name, Some(route), address)
             }
             _ => new_mailbox(name, None, address),
@@ -145,7 +145,7 @@ fn split_once(text: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
 fn phrase(text: &[u8]) -> Vec<u8> {
     let mut phrase = Vec::new();
     for word in words(text) {
-        phrase.extend(word);
+        phrase.extend_from_slice(&word);
         phrase.push(b' ');
     }
     compact(single_spaced(&phrase))
@@ -158,7 +158,7 @@ fn dotted(text: &[u8]) -> Vec<u8> {
         if !joined.is_empty() && !joined.ends_with(b".") && !word.starts_with(b".") {
             joined.push(b' ');
         }
-        joined.extend(word);
+        joined.extend_from_slice(&word);
     }
     compact(joined)
 }

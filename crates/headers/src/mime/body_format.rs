@@ -111,15 +111,14 @@ impl BodyFormat {
 fn type_and_subtype(head: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let (media_type, rest) = head.split_at_checked(memchr::memchr(b'/', head)?)?;
     let subtype = words(rest.get(1..)?).next().filter(|word| is_token(word))?;
-    Some((only_token(media_type)?, subtype))
+    Some((only_token(media_type)?, subtype.into_owned()))
 }
 
 /// None unless the text is one token, apart from comments.
 fn only_token(text: &[u8]) -> Option<Vec<u8>> {
     let mut words = words(text);
-    words
-        .next()
-        .filter(|word| is_token(word) && words.next().is_none())
+    let word = words.next()?;
+    (is_token(&word) && words.next().is_none()).then(|| word.into_owned())
 }
 
 /// RFC 2045 5.1.

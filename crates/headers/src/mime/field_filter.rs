@@ -1,7 +1,8 @@
 //! Selects fields of a header by name, for `HEADER.FIELDS` and `HEADER.FIELDS.NOT`
 //! (RFC 3501 6.4.5).
 
-use std::collections::BTreeSet;
+use std::cmp::Ordering;
+use std::sync::Arc;
 
 use super::field_buffer::{is_blank, is_folded};
 use super::limits::MAX_NAME_LENGTH;
@@ -21,8 +22,8 @@ use super::walker::take_through;
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FieldFilter {
-    /// The listed names, in lower case.
-    names: BTreeSet<Vec<u8>>,
+    /// The listed names in lower case, sorted by [`compare_names`]. Clones share them.
+    names: Arc<[Vec<u8>]>,
     copies_listed: bool,
     /// Whether the current field is copied.
     is_copying: bool,
@@ -50,8 +51,11 @@ impl FieldFilter {
     }
 
     fn new(names: &[Vec<u8>], copies_listed: bool) -> Self {
+        let mut names: Vec<_> = names.iter().map(|name| name.to_ascii_lowercase()).collect();
+        names.sort_by(|first, second| compare_names(first, second));
+        names.dedup();
         Self {
-            names: names.iter().map(|name| name.to_ascii_lowercase()).collect(),
+            names: names.into(),
             copies_listed,
             is_copying: !copies_listed,
             state: State::Name,
@@ -77,7 +81,7 @@ impl FieldFilter {
 
     /// The selected bytes of a whole header.
     pub(super) fn apply(mut self, header: &[u8]) -> Vec<u8> {
-        let mut output = Vec::new();
+        let mut output = Vec::with_capacity(header.len());
         self.feed(header, &mut output);
         self.finish(&mut output);
         output
@@ -85,7 +89,14 @@ impl FieldFilter {
 
     /// Whether the fields with this name in lower case are copied.
     pub(super) fn copies(&self, name: &[u8]) -> bool {
-        self.names.contains(name) == self.copies_listed
+        self.is_listed(name) == self.copies_listed
+    }
+
+    fn is_listed(&self, name: &[u8]) -> bool {
+        let found = self
+            .names
+            .binary_search_by(|listed| compare_names(listed, name));
+        found.is_ok()
     }
 
     fn take_name(&mut self, rest: &mut &[u8], output: &mut Vec<u8>) {
@@ -108,7 +119,7 @@ impl FieldFilter {
 
     fn end_name(&mut self, output: &mut Vec<u8>) {
         let name = self.name.strip_suffix(b":").map(<[u8]>::trim_ascii_end);
-        let is_listed = name.is_some_and(|name| self.names.contains(&name.to_ascii_lowercase()));
+        let is_listed = name.is_some_and(|name| self.is_listed(name));
         self.is_copying = is_listed == self.copies_listed || is_blank(&self.name);
         if self.is_copying {
             output.extend_from_slice(&self.name);
@@ -130,4 +141,15 @@ impl FieldFilter {
             self.state = State::Name;
         }
     }
+}
+
+/// Orders a name in lower case and one in any case. Most differ in their lengths.
+fn compare_names(listed: &[u8], name: &[u8]) -> Ordering {
+    let by_letters = || {
+        listed
+            .iter()
+            .copied()
+            .cmp(name.iter().map(u8::to_ascii_lowercase))
+    };
+    listed.len().cmp(&name.len()).then_with(by_letters)
 }

@@ -45,7 +45,7 @@ impl Parameter {
             .get(1..)
             .filter(|value| !value.trim_ascii().is_empty())?;
         Some(Self {
-            name: words(name).last()?,
+            name: words(name).last()?.into_owned(),
             value: compact(unquoted(value)),
         })
     }

@@ -6,7 +6,7 @@ use super::body_format::BodyFormat;
 use super::budget::{Budget, compact};
 use super::field_buffer::FieldPiece;
 use super::limits::{MAX_PARAMETERS, MAX_TOKEN_LENGTH};
-use super::words::{unfolded, words};
+use super::words::{joined_words, unfolded, words};
 use super::{Content, Disposition, Parameter, Part, parameter_list};
 
 /// Collects the fields that describe a part, besides its format. If one is repeated, the first one
@@ -88,7 +88,7 @@ fn type_parameters(
 
 fn disposition(value: &[u8], budget: &mut Budget) -> Option<Disposition> {
     let (head, mut parameters) = parameter_list::split(value);
-    let kind = budget.keep(Some(words(head).next().unwrap_or_default()))?;
+    let kind = budget.keep(Some(words(head).next().unwrap_or_default().into_owned()))?;
 
     parameters.retain(|parameter| budget.charge(parameter));
     Some(Disposition {
@@ -98,7 +98,7 @@ fn disposition(value: &[u8], budget: &mut Budget) -> Option<Disposition> {
 }
 
 fn languages(value: &[u8], budget: &mut Budget) -> Vec<Vec<u8>> {
-    let list: Vec<u8> = words(value).flatten().collect();
+    let list = joined_words(value);
     let tags = list
         .split(|&byte| byte == b',')
         .filter(|tag| !tag.is_empty());

@@ -35,7 +35,11 @@ pub(super) fn day(value: &[u8]) -> Option<Date> {
 /// The seconds since 1970. An invalid time counts as midnight, and an invalid zone as UTC
 /// (RFC 5256 2.2).
 pub(super) fn seconds(value: &[u8]) -> Option<i64> {
-    let start = start_of(value).replace(" :", ":").replace(": ", ":");
+    let mut start = start_of(value);
+    if start.contains(" :") || start.contains(": ") {
+        start = start.replace(" :", ":").replace(": ", ":");
+    }
+
     let mut rest = start.as_str();
     let day = read_day(&mut rest)?;
 
@@ -48,8 +52,15 @@ pub(super) fn seconds(value: &[u8]) -> Option<i64> {
 
 /// The first words without comments, in small letters.
 fn start_of(value: &[u8]) -> String {
-    let start = words(value).take(MAX_WORDS).collect::<Vec<_>>().join(&b' ');
-    String::from_utf8_lossy(&start).to_ascii_lowercase()
+    let mut start = Vec::with_capacity(value.len());
+    for word in words(value).take(MAX_WORDS) {
+        start.extend_from_slice(&word);
+        start.push(b' ');
+    }
+    start.pop();
+
+    start.make_ascii_lowercase();
+    String::from_utf8_lossy_owned(start)
 }
 
 /// Reads a day, and leaves what follows it in `rest`.

@@ -2,12 +2,16 @@
 //!
 //! Headers are read line by line. In a body, only lines that begin with a hyphen are looked at.
 
+use std::sync::LazyLock;
+
 use memchr::memmem::Finder;
 
 use super::body_format::{BodyFormat, BodyKind, FormatFields};
 use super::delimiter::{Delimiter, MAX_DELIMITER_LENGTH};
 use super::field_buffer::{FieldBuffer, FieldPiece};
 use super::limits::{MAX_BOUNDARY_LENGTH, MAX_DEPTH};
+
+static LINE_WITH_HYPHEN: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"\n-"));
 
 /// Receives the parts of a message. For each part the calls are: `begin_part`, `field` for each
 /// field, `begin_body`, then `text` and the calls for the parts inside, and `end_part`.
@@ -57,7 +61,6 @@ pub(super) struct Walker<V> {
     is_after_cr: bool,
     /// The number of parts so far. The first part inside of another is counted with that one.
     parts: usize,
-    line_with_hyphen: Finder<'static>,
 }
 
 /// What is known about the current line.
@@ -91,7 +94,6 @@ impl<V: Visitor> Walker<V> {
             text_end: Position::default(),
             is_after_cr: false,
             parts: 1,
-            line_with_hyphen: Finder::new(b"\n-"),
         };
         walker.begin_part();
         walker
@@ -196,7 +198,7 @@ impl<V: Visitor> Walker<V> {
         let line_feed = if self.header.is_some() {
             memchr::memchr(b'\n', rest)
         } else if self.has_boundaries() {
-            self.line_with_hyphen.find(rest)
+            LINE_WITH_HYPHEN.find(rest)
         } else {
             None
         };

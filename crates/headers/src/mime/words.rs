@@ -1,12 +1,14 @@
 //! Unfolds a field, and splits it into words and comments (RFC 5322 3.2.2, RFC 5322 3.2.4).
 
+use std::borrow::Cow;
+
 use super::limits::MAX_FIELD_SIZE;
 
 /// A lexical unit of a structured field.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Token {
+pub(super) enum Token<'a> {
     /// Text up to white space, a quote or a comment.
-    Atom(Vec<u8>),
+    Atom(&'a [u8]),
     /// The text of a quoted string.
     Quoted(Vec<u8>),
     /// The text of a comment.
@@ -17,6 +19,10 @@ pub(super) enum Token {
 /// of IMAP may contain NUL, so the replacement character stands for it.
 pub(super) fn unfolded(value: &[u8]) -> Vec<u8> {
     let value = value.trim_ascii();
+    if value.len() <= MAX_FIELD_SIZE && memchr::memchr3(b'\r', b'\n', 0, value).is_none() {
+        return value.to_vec();
+    }
+
     let mut line = Vec::with_capacity(value.len());
     let mut bytes = value.iter().peekable();
     while let Some(&byte) = bytes.next() {
@@ -44,7 +50,7 @@ pub(super) fn single_spaced(text: &[u8]) -> Vec<u8> {
 }
 
 /// The tokens of a text. A quoted string or a comment that is not closed ends with the text.
-pub(super) fn tokens(text: &[u8]) -> impl Iterator<Item = Token> {
+pub(super) fn tokens(text: &[u8]) -> impl Iterator<Item = Token<'_>> {
     let mut rest = text;
     std::iter::from_fn(move || {
         rest = rest.trim_ascii_start();
@@ -57,17 +63,27 @@ pub(super) fn tokens(text: &[u8]) -> impl Iterator<Item = Token> {
 }
 
 /// The atoms and quoted strings of a text.
-pub(super) fn words(text: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+pub(super) fn words(text: &[u8]) -> impl Iterator<Item = Cow<'_, [u8]>> {
     tokens(text).filter_map(|token| match token {
-        Token::Atom(word) | Token::Quoted(word) => Some(word),
+        Token::Atom(word) => Some(word.into()),
+        Token::Quoted(word) => Some(word.into()),
         Token::Comment(_) => None,
     })
 }
 
-fn take_atom(rest: &mut &[u8]) -> Vec<u8> {
+/// The words of a text, without anything between them.
+pub(super) fn joined_words(text: &[u8]) -> Vec<u8> {
+    let mut joined = Vec::new();
+    for word in words(text) {
+        joined.extend_from_slice(&word);
+    }
+    joined
+}
+
+fn take_atom<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
     let is_end = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b'"' | b'(');
     let length = rest.iter().position(is_end).unwrap_or(rest.len());
-    rest.split_off(..length).unwrap_or_default().to_vec()
+    rest.split_off(..length).unwrap_or_default()
 }
 
 /// Takes a quoted string or a comment from the start of `rest`, and returns its text.

@@ -14,7 +14,7 @@ use self::body_text::BodyText;
 pub use self::terms::{SearchScope, SearchTerm, SearchTerms};
 use self::window::Window;
 use super::body_format::{BodyFormat, BodyKind};
-use super::field_buffer::FieldPiece;
+use super::field_buffer::{FieldBuffer, FieldPiece};
 use super::sent_date;
 use super::walker::{Position, Visitor, Walker};
 
@@ -54,20 +54,18 @@ pub struct SearchFindings {
 impl TextSearch {
     /// Creates a search at the start of a message.
     pub fn new(terms: &SearchTerms) -> Self {
-        Self(Walker::new(Searcher {
-            terms: terms.clone(),
-            findings: SearchFindings {
-                found: terms.found_in_any_message(),
-                sent: None,
-            },
-            has_date: false,
-            addresses_size: 0,
-            is_in_top_header: true,
-            body: None,
-            header_window: Window::default(),
-            body_window: Window::default(),
-            preamble: None,
-        }))
+        Self(Walker::new(Searcher::new(terms)))
+    }
+
+    /// Searches only for the terms that name a field, in the outermost header of a message.
+    pub(super) fn of_fields(terms: &SearchTerms, header: &[u8]) -> SearchFindings {
+        let mut searcher = Searcher::new(terms);
+        let mut buffer = FieldBuffer::default();
+        for line in header.split_inclusive(|&byte| byte == b'\n') {
+            buffer.feed(line, |field| searcher.read_top_field(field));
+        }
+        buffer.finish(|field| searcher.read_top_field(field));
+        searcher.findings
     }
 
     /// Takes the next piece of the message.
@@ -120,6 +118,23 @@ struct Preamble {
 }
 
 impl Searcher {
+    fn new(terms: &SearchTerms) -> Self {
+        Self {
+            terms: terms.clone(),
+            findings: SearchFindings {
+                found: terms.found_in_any_message(),
+                sent: None,
+            },
+            has_date: false,
+            addresses_size: 0,
+            is_in_top_header: true,
+            body: None,
+            header_window: Window::default(),
+            body_window: Window::default(),
+            preamble: None,
+        }
+    }
+
     /// Searches the text that was decoded since the last call.
     fn search_windows(&mut self) {
         let found = &mut self.findings.found;

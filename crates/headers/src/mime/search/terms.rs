@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::window::Needle;
-use crate::mime::summary;
+use crate::mime::{FieldFilter, summary};
 
 /// A text to search for. It matches any substring, in any case, composed or decomposed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,10 @@ pub enum SearchScope {
 
 /// Terms that are ready for a [`TextSearch`](super::TextSearch). Clones share their memory.
 #[derive(Debug, Clone)]
-pub struct SearchTerms(Arc<Needles>);
+pub struct SearchTerms {
+    needles: Arc<Needles>,
+    field_filter: FieldFilter,
+}
 
 #[derive(Debug, Default)]
 struct Needles {
@@ -70,35 +73,46 @@ impl SearchTerms {
                 }
             }
         }
-        Self(Arc::new(needles))
+
+        let mut names: Vec<_> = needles.in_fields.keys().cloned().collect();
+        names.push(b"date".into());
+        Self {
+            needles: Arc::new(needles),
+            field_filter: FieldFilter::only(&names),
+        }
     }
 
     /// Whether the summary of a message decides the term with this index.
     pub fn is_in_summary(&self, index: usize) -> bool {
-        self.0.in_summary.get(index) == Some(&true)
+        self.needles.in_summary.get(index) == Some(&true)
     }
 
     /// Whether the summary of a message decides all terms.
     pub fn are_all_in_summary(&self) -> bool {
-        !self.0.in_summary.contains(&false)
+        !self.needles.in_summary.contains(&false)
+    }
+
+    /// Selects the fields that terms name, and Date.
+    pub(in crate::mime) fn field_filter(&self) -> FieldFilter {
+        self.field_filter.clone()
     }
 
     pub(super) fn found_in_any_message(&self) -> Vec<bool> {
-        self.0.found_in_any_message.clone()
+        self.needles.found_in_any_message.clone()
     }
 
     /// The needles for a field of the outermost header, whose name is in lower case.
     pub(super) fn in_field(&self, name: &[u8]) -> &[Needle] {
-        self.0.in_fields.get(name).map_or(&[], Vec::as_slice)
+        self.needles.in_fields.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// The needles for all fields of all headers.
     pub(super) fn in_headers(&self) -> &[Needle] {
-        &self.0.in_headers
+        &self.needles.in_headers
     }
 
     pub(super) fn in_bodies(&self) -> &[Needle] {
-        &self.0.in_bodies
+        &self.needles.in_bodies
     }
 
     /// Whether a term is missing that could still be found after the outermost header.

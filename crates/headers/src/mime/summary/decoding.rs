@@ -10,6 +10,53 @@ impl Summary {
     /// Decodes the summary of a message with this size in bytes. None if the bytes are no summary,
     /// or that of another version or size. All ranges of the result lie within the message.
     pub fn decode(bytes: &[u8], message_size: u64) -> Option<Self> {
+        let (mut decoder, extent) = Decoder::begin(bytes, message_size)?;
+        let header = ShortHeader(decoder.text()?);
+        let structure = decoder.structure()?;
+        decoder.rest.is_empty().then_some(Self {
+            extent,
+            structure,
+            header: Some(header),
+        })
+    }
+}
+
+impl ShortHeader {
+    /// Like [`Summary::decode`], only for the header.
+    pub fn of_summary(bytes: &[u8], message_size: u64) -> Option<Self> {
+        let (mut decoder, _) = Decoder::begin(bytes, message_size)?;
+        decoder.text().map(Self)
+    }
+}
+
+impl Envelope {
+    /// Like [`Summary::decode`], only for the envelope.
+    pub fn of_summary(bytes: &[u8], message_size: u64) -> Option<Self> {
+        Decoder::at_envelope(bytes, message_size)?.envelope()
+    }
+
+    /// Like [`Self::of_summary`], but all fields besides the date and the subject stay empty.
+    pub fn brief_of_summary(bytes: &[u8], message_size: u64) -> Option<Self> {
+        let mut decoder = Decoder::at_envelope(bytes, message_size)?;
+        Some(Self {
+            date: decoder.option(Decoder::text)?,
+            subject: decoder.option(Decoder::text)?,
+            ..Self::default()
+        })
+    }
+}
+
+/// Each method takes one value, and returns None if the bytes are not valid.
+struct Decoder<'a> {
+    rest: &'a [u8],
+    message_size: u64,
+    /// The number of parts around the next one.
+    depth: usize,
+}
+
+impl<'a> Decoder<'a> {
+    /// Takes what precedes the header.
+    fn begin(bytes: &'a [u8], message_size: u64) -> Option<(Self, Extent)> {
         let mut decoder = Decoder {
             rest: bytes,
             message_size,
@@ -24,29 +71,15 @@ impl Summary {
             1 => Extent::Whole,
             _ => return None,
         };
-        if decoder.number()? != message_size {
-            return None;
-        }
-
-        let header = ShortHeader(decoder.text()?);
-        let structure = decoder.structure()?;
-        decoder.rest.is_empty().then_some(Self {
-            extent,
-            structure,
-            header: Some(header),
-        })
+        (decoder.number()? == message_size).then_some((decoder, extent))
     }
-}
 
-/// Each method takes one value, and returns None if the bytes are not valid.
-struct Decoder<'a> {
-    rest: &'a [u8],
-    message_size: u64,
-    /// The number of parts around the next one.
-    depth: usize,
-}
+    fn at_envelope(bytes: &'a [u8], message_size: u64) -> Option<Self> {
+        let (mut decoder, _) = Self::begin(bytes, message_size)?;
+        let _header = decoder.slice()?;
+        Some(decoder)
+    }
 
-impl Decoder<'_> {
     fn byte(&mut self) -> Option<u8> {
         self.rest.split_off_first().copied()
     }
@@ -63,9 +96,13 @@ impl Decoder<'_> {
         None
     }
 
-    fn text(&mut self) -> Option<Vec<u8>> {
+    fn slice(&mut self) -> Option<&'a [u8]> {
         let length = usize::try_from(self.number()?).ok()?;
-        self.rest.split_off(..length).map(<[u8]>::to_vec)
+        self.rest.split_off(..length)
+    }
+
+    fn text(&mut self) -> Option<Vec<u8>> {
+        self.slice().map(<[u8]>::to_vec)
     }
 
     /// Each element takes at least one byte, so a wrong length costs neither time nor memory.

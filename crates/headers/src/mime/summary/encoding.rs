@@ -13,9 +13,11 @@ impl Summary {
     /// Encodes the summary of a message with this size in bytes; none if it is too large.
     pub fn encode(&self, message_size: u64) -> Option<EncodedSummary> {
         let is_whole = u8::from(self.extent == Extent::Whole);
-        let mut bytes = vec![VERSION, is_whole];
+        let header = &self.header.as_ref()?.0;
+        let mut bytes = Vec::with_capacity(header.len().saturating_mul(2));
+        bytes.extend([VERSION, is_whole]);
         message_size.encode(&mut bytes);
-        self.header.as_ref()?.0.encode(&mut bytes);
+        header.encode(&mut bytes);
         self.structure.encode(&mut bytes);
 
         let rank = VERSION.saturating_mul(2).saturating_add(is_whole);

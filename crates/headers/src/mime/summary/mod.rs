@@ -7,6 +7,8 @@
 mod decoding;
 mod encoding;
 
+use std::sync::LazyLock;
+
 use super::{FieldFilter, SearchFindings, SearchTerms, Structure, StructureReader, TextSearch};
 
 /// The first byte of an encoded summary. Raise it whenever a message would get another summary: if
@@ -74,8 +76,11 @@ pub struct ShortHeader(Vec<u8>);
 
 impl ShortHeader {
     fn of(header: &[u8]) -> Self {
-        let names: Vec<_> = OMITTED_FIELDS.iter().map(|name| name.to_vec()).collect();
-        Self(FieldFilter::except(&names).apply(header))
+        static FILTER: LazyLock<FieldFilter> = LazyLock::new(|| {
+            let names: Vec<_> = OMITTED_FIELDS.iter().map(|name| name.to_vec()).collect();
+            FieldFilter::except(&names)
+        });
+        Self(FILTER.clone().apply(header))
     }
 
     /// Whether a filter gives the same for each short header as for its complete one.
@@ -91,9 +96,7 @@ impl ShortHeader {
     /// Searches the header. The day and the terms for which [`SearchTerms::is_in_summary`] holds
     /// have the same findings as in the message.
     pub fn search(&self, terms: &SearchTerms) -> SearchFindings {
-        let mut search = TextSearch::new(terms);
-        search.feed(&self.0);
-        search.finish()
+        TextSearch::of_fields(terms, &terms.field_filter().apply(&self.0))
     }
 }
 
