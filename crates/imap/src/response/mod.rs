@@ -3,14 +3,16 @@
 
 mod completion;
 mod structure;
+mod text;
 
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 
 use cassmail_mail::{FolderName, InternalDate, Uid};
 use cassmail_wire::ConnectionRefusal;
 
 pub(crate) use self::completion::{Completion, Status};
 pub(crate) use self::structure::Extensions;
+pub(crate) use self::text::Text;
 use crate::command::{MONTHS, utc};
 
 /// Stands for NUL, which no literal may contain (RFC 3501 4.3.1). Sizes and offsets stay the same.
@@ -34,14 +36,13 @@ impl<'a> Output<'a> {
     }
 
     /// Writes words of the protocol.
-    pub(crate) fn text(&mut self, text: impl fmt::Display) -> &mut Self {
-        // Writing to memory does not fail.
-        let _ = write!(self, "{text}");
+    pub(crate) fn text(&mut self, text: impl Text) -> &mut Self {
+        text.write_to(self.bytes);
         self
     }
 
     /// Writes a line of the protocol.
-    pub(crate) fn line(&mut self, text: impl fmt::Display) {
+    pub(crate) fn line(&mut self, text: impl Text) {
         self.text(text).end_line();
     }
 
@@ -51,6 +52,14 @@ impl<'a> Output<'a> {
 
     /// Writes a quoted string, or a literal if the string has bytes that quotes cannot have.
     pub(crate) fn string(&mut self, string: &[u8]) -> &mut Self {
+        // Without an early end, this is one pass of vector instructions.
+        let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\';
+        if string.iter().fold(true, |all, &byte| all & is_plain(byte)) {
+            self.bytes.push(b'"');
+            self.bytes.extend_from_slice(string);
+            return self.text("\"");
+        }
+
         let is_quotable = |byte: &u8| byte.is_ascii() && !b"\0\r\n".contains(byte);
         if !string.iter().all(is_quotable) {
             self.begin_literal(string.len() as u64);
@@ -90,7 +99,7 @@ impl<'a> Output<'a> {
 
     /// Announces a literal. Exactly this many bytes have to follow.
     pub(crate) fn begin_literal(&mut self, size: u64) {
-        self.line(format_args!("{{{size}}}"));
+        self.text("{").text(size).line("}");
     }
 
     /// Writes bytes of a literal.
@@ -116,13 +125,6 @@ impl<'a> Output<'a> {
             time.minute(),
             time.second()
         ))
-    }
-}
-
-impl fmt::Write for Output<'_> {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.bytes.extend_from_slice(text.as_bytes());
-        Ok(())
     }
 }
 

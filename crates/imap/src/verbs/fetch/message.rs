@@ -6,7 +6,7 @@
 //! 3. **Write** the response, each section piece by piece. A failure now closes the connection: the
 //!    size of a literal cannot be taken back.
 
-use cassmail_headers::mime::{Extent, ShortHeader, Structure, Summary, SummaryReader};
+use cassmail_headers::mime::{Extent, FieldFilter, ShortHeader, Structure, Summary, SummaryReader};
 use cassmail_mail::{FlagChange, FolderMessage, SystemFlag, Uid};
 
 use super::Fetch;
@@ -163,7 +163,7 @@ impl MessageFetch {
 
     fn open(self: Box<Self>, context: &mut Context<'_>) -> Next {
         let readers = (0..self.fetch.items.sections.len())
-            .filter(|&index| self.cached_section(index, context).is_none())
+            .filter(|&index| self.cached_fields(index, context).is_none())
             .filter_map(|index| self.section_reader(index, context));
         let Some(offset) = readers.filter_map(|reader| reader.next_offset()).min() else {
             return self.begin_response(context);
@@ -180,12 +180,27 @@ impl MessageFetch {
         )
     }
 
+    /// The cached header and the filter for it, if they give the text of a section.
+    fn cached_fields<'a>(
+        &'a self,
+        index: usize,
+        context: &'a Context<'_>,
+    ) -> Option<(&'a ShortHeader, &'a FieldFilter)> {
+        let header = context
+            .state
+            .open_message
+            .as_ref()?
+            .cached_header
+            .as_ref()?;
+        let filter = self.fetch.items.sections.get(index)?.top_fields()?;
+        ShortHeader::suffices_for(filter).then_some((header, filter))
+    }
+
     /// The text of a section, if the cached summary has it.
     fn cached_section(&self, index: usize, context: &Context<'_>) -> Option<Vec<u8>> {
-        let fetch = self.fetch.items.sections.get(index)?;
-        let open = context.state.open_message.as_ref()?;
-        let fields = open.cached_header.as_ref()?.select(fetch.top_fields()?)?;
-        Some(slice(&fields, fetch.window.clone()).to_vec())
+        let (header, filter) = self.cached_fields(index, context)?;
+        let window = self.fetch.items.sections.get(index)?.window.clone();
+        Some(slice(&header.select(filter)?, window).to_vec())
     }
 
     fn section_reader(&self, index: usize, context: &Context<'_>) -> Option<SectionReader> {
@@ -336,7 +351,7 @@ pub(super) fn write_attributes(
             .note_flags(position, &attributes.flags, output);
     }
 
-    output.text(format_args!("* {} FETCH (", number_of(position)));
+    output.text("* ").text(number_of(position)).text(" FETCH (");
     for (index, item) in items.iter().enumerate() {
         output.text(if index == 0 { "" } else { " " });
         match (item, structure) {

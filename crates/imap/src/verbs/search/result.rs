@@ -1,11 +1,10 @@
 //! Writes the result of a search, in one line however long it is.
 
-use std::fmt;
 use std::iter::Peekable;
 
 use crate::command::{Numbering, ResultOptions};
 use crate::job::{Context, Next};
-use crate::response::Completion;
+use crate::response::{Completion, Text};
 use crate::selected::number_of;
 use crate::verbs::messages;
 
@@ -66,7 +65,7 @@ fn numbers_at(positions: &[usize], numbering: Numbering, context: &Context<'_>) 
 /// Writes `before` in front of the next item and `separator` in front of the others. Then ends the
 /// line and the command.
 fn write_items(
-    mut items: impl Iterator<Item: fmt::Display> + Send + 'static,
+    mut items: impl Iterator<Item: Text> + Send + 'static,
     mut before: &'static str,
     separator: &'static str,
     numbering: Numbering,
