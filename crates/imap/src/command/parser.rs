@@ -103,7 +103,10 @@ impl<'a> Parser<'a> {
         let is_tag_char = |byte| (is_atom_char(byte) || byte == b']') && byte != b'+';
         let tag = self.token("a tag", is_tag_char)?;
         match self.peek() {
-            Some(b' ' | b'\r' | b'\n') if tag.len() <= MAX_TAG_LENGTH => Ok(tag),
+            _ if tag.len() > MAX_TAG_LENGTH => {
+                Err(CommandError::TooMany(MAX_TAG_LENGTH, "bytes in its tag"))
+            }
+            Some(b' ' | b'\r' | b'\n') => Ok(tag),
             _ => Err(CommandError::Expected("a tag")),
         }
     }
