@@ -78,6 +78,19 @@ impl UserSession {
         Ok(view)
     }
 
+    /// Like [`Self::open_target`], but a folder that is open is not refreshed: on Cassandra, that
+    /// would be a third of the cost of each APPEND.
+    pub(super) async fn open_target_as_known(&mut self, name: &FolderName) -> Result<(), Refusal> {
+        let mailbox = &mut self.mailbox;
+        let key = mailbox.find_folder(name).await?;
+        let folder = match mailbox.folders.get(key) {
+            Some(folder) => folder,
+            None => mailbox.open_or_refresh(key).await?,
+        };
+        mailbox.folders.target = Some(folder);
+        Ok(())
+    }
+
     /// Stores what this session has learned of the messages of the selected folder.
     async fn leave_selected(&mut self) {
         self.flush_summaries();

@@ -9,12 +9,13 @@ use bytes::Bytes;
 use cassmail_headers::SurrogateSizer;
 use cassmail_imap::{Appended, Refusal, Upload};
 use cassmail_mail::{
-    Attributes, Delivery, FolderKey, FolderName, MessageId, Owner, ReversePath, Stored,
+    Attributes, Delivery, Flags, FolderKey, FolderName, MessageId, Owner, ReversePath, Stored,
 };
 use cassmail_service::Reservation;
 use cassmail_store::MessageWriter;
 use cassmail_telemetry::Outcome;
 
+use super::opening::OpenedFolder;
 use super::room::{check_count, weight};
 use super::{Mailbox, UserSession};
 use crate::limits;
@@ -52,11 +53,12 @@ impl UserSession {
         upload: Upload,
     ) -> Result<(), Refusal> {
         let flags = &upload.attributes.flags;
-        let view = self.open_target(name).await?;
-        check_count(self.mailbox.target()?, 1)?;
-        limits::check_new_keywords(&view, [flags])?;
-        limits::check_keywords_size(&view, flags.keyword_text().len())?;
-        drop(view);
+        self.open_target_as_known(name).await?;
+        if check_limits(self.mailbox.target()?, flags).is_err() {
+            // Others may have made room since the last refresh.
+            self.open_target(name).await?;
+            check_limits(self.mailbox.target()?, flags)?;
+        }
 
         let mailbox = &self.mailbox;
         let quota = mailbox.quota().await?;
@@ -176,6 +178,15 @@ impl Mailbox {
         }
         stored.map_err(|error| self.refusal(&error))
     }
+}
+
+/// Checks that a folder can take one more message with these flags.
+fn check_limits(folder: &OpenedFolder, flags: &Flags) -> Result<(), Refusal> {
+    check_count(folder, 1)?;
+
+    let view = folder.latest();
+    limits::check_new_keywords(&view, [flags])?;
+    limits::check_keywords_size(&view, flags.keyword_text().len())
 }
 
 /// Ends each line with CRLF, as all stored mail does: POP3 could not send a bare LF safely.

@@ -1,6 +1,9 @@
 //! The limits of keywords.
 
 use std::ops::Range;
+use std::time::Duration;
+
+use cassmail_store::Timeout;
 
 use crate::connection::append;
 use crate::node::{TestNode, message};
@@ -51,4 +54,28 @@ async fn a_folder_with_a_thousand_keywords_takes_a_new_one_only_after_another_ha
 
     imap.ok("STORE 2 -FLAGS k200").await;
     imap.ok(&upload).await;
+}
+
+#[tokio::test]
+async fn an_upload_is_taken_once_another_program_has_made_room() {
+    let folder = tempfile::tempdir().unwrap();
+    for node in TestNode::on_each_store(folder.path()).await {
+        let mut imap = node.select().await;
+        for number in 0..10 {
+            let keywords = keywords(100 * number..100 * (number + 1));
+            imap.ok(&append(&keywords, &message("many"))).await;
+        }
+        let upload = append("(another)", &message("new"));
+        imap.run(&upload).await.assert_no("LIMIT");
+
+        let inbox = node.bob.inbox();
+        let first = node.store.list(inbox).await.unwrap()[0].id;
+        let removed = node
+            .store
+            .remove(inbox, vec![first], Timeout(Duration::MAX));
+        assert_eq!(removed.await.unwrap().count(), 1);
+
+        imap.ok(&upload).await;
+        node.store.close().await.unwrap();
+    }
 }
