@@ -18,7 +18,7 @@ pub(crate) use real::{FolderDisk, open_file, sync_folder};
 #[cfg(test)]
 pub(crate) use simulated::{Completed, DiskFault, SimulatedDisk, World, injected};
 
-/// The number of a segment; its file is named after it. Numbers only grow.
+/// The number of a segment; its file is named after it. Each head has a higher one than the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub(crate) struct SegmentNumber(pub(crate) u64);
 

@@ -1,7 +1,7 @@
 //! Erases removed mail from the disk: within a week, or on request.
 //!
 //! Backups link sealed segments, so these are never changed. A segment with dead bytes is replaced
-//! by a new one with its live records (`rewrite.rs`), when `schedule.rs` says that it is due and
+//! by new ones with its live records (`rewrite.rs`), when `schedule.rs` says that it is due and
 //! `survey.rs` finds room for it.
 
 pub(crate) mod rewrite;
@@ -13,11 +13,12 @@ use std::sync::Arc;
 use cassmail_mail::UnixTime;
 use cassmail_store::StoreError;
 
-use self::rewrite::{CopyPace, Progress};
+use self::rewrite::{CopyPace, Progress, Rewrite};
 use self::schedule::Schedule;
 use self::survey::Survey;
 use crate::background::in_background;
 use crate::disk::SegmentNumber;
+use crate::format::Format;
 use crate::index::Space;
 use crate::rows::meta;
 use crate::shared::{Shared, Verb};
@@ -104,6 +105,7 @@ impl Embedded {
 pub(crate) struct Eraser {
     shared: Arc<Shared>,
     pace: CopyPace,
+    part_size: u64,
 }
 
 impl Eraser {
@@ -112,7 +114,11 @@ impl Eraser {
             step: options.cleaning_step,
             pause: options.pace.busy,
         };
-        Self { shared, pace }
+        Self {
+            shared,
+            pace,
+            part_size: rewrite::part_size(options.segment_size),
+        }
     }
 
     async fn erase_all(
@@ -144,20 +150,37 @@ impl Eraser {
     ) -> Result<u64, ErasureError> {
         survey.check_room(&self.shared, &[segment])?;
 
+        // A version without IMAP would join the parts again, without a look at the free space.
+        let may_split = !self.shared.format_file.lacks(Format::IMAP);
+        let part_size = if may_split { self.part_size } else { u64::MAX };
+
         let mut copied_bytes = 0;
         loop {
+            // From here on, so that the step that removes the file is not missed.
+            let maintenance = next_maintenance(&self.shared);
             self.shared.ensure_not_stopping()?;
-            match rewrite::begin(&self.shared, segment).await? {
+            match rewrite::begin(&self.shared, segment, part_size).await? {
                 Progress::Gone => return Ok(copied_bytes),
-                Progress::Waiting => next_maintenance(&self.shared).await?,
+                Progress::Waiting => maintenance.await?,
                 Progress::Begun(rewrite) => {
-                    let pace = self.pace;
-                    let copy = in_background(ERASE, move || rewrite.copy(pace)).await?;
-                    copied_bytes += copy.commit().await?;
+                    copied_bytes += self.copy_parts(rewrite).await?;
                     self.shared.write_queue.ask_for_maintenance();
                 }
             }
         }
+    }
+
+    /// Returns the number of copied bytes.
+    async fn copy_parts(&self, first: Rewrite) -> Result<u64, ErasureError> {
+        let pace = self.pace;
+        let mut copied_bytes = 0;
+        let mut next = Some(first);
+        while let Some(rewrite) = next {
+            let copy = in_background(ERASE, move || rewrite.copy(pace)).await?;
+            copied_bytes += copy.size();
+            next = copy.commit().await?;
+        }
+        Ok(copied_bytes)
     }
 }
 
@@ -171,8 +194,11 @@ async fn wait_until(
     Ok(())
 }
 
-async fn next_maintenance(shared: &Shared) -> Result<(), OpenError> {
+/// Waits for a step of maintenance that ends after this call.
+fn next_maintenance(shared: &Shared) -> impl Future<Output = Result<(), OpenError>> {
     let mut maintained = shared.maintained.subscribe();
-    shared.ensure_not_stopping()?;
-    maintained.changed().await.map_err(|_| OpenError::Stopping)
+    async move {
+        shared.ensure_not_stopping()?;
+        maintained.changed().await.map_err(|_| OpenError::Stopping)
+    }
 }

@@ -1,7 +1,9 @@
-//! Replaces a segment by a new one that has only its live records.
+//! Replaces a segment by small ones that have only its live records.
 //!
 //! The copy does not go to the head, as those of the cleaner do. So no delivery waits for it, and
-//! mail that users keep ends up in segments of its own, which need no further erasure.
+//! mail that users keep ends up in segments of its own. They are small, since the removal of one
+//! old message makes the next erasure write its whole segment. Each part takes the first three
+//! steps:
 //!
 //! 1. [`begin`]: the writer creates a side segment. *Crash*: no row points there, so the next
 //!    opening removes it.
@@ -10,6 +12,7 @@
 //!    groups. *Crash*: each row points to one of two complete copies.
 //! 4. The cleaner removes the old segment, as any other without rows.
 
+use std::collections::HashSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +31,18 @@ use crate::segment::{
     read_record,
 };
 use crate::shared::Shared;
-use crate::writer::{MovedRecord, SegmentPin, SideSegment};
+use crate::writer::{Group, MovedRecord, SegmentPin, SideSegment, StepError};
 
 /// Maximum number of rows that one group points to their copies. Deliveries wait for that group.
 const MAX_MOVES_PER_GROUP: usize = 100;
+
+/// Removing one in a thousand messages of 25 KiB touches a sixth of the parts of this size.
+const PART_SIZE: u64 = 4 * 1024 * 1024;
+
+/// The size in bytes of the parts into which a segment of this size is split.
+pub(crate) fn part_size(segment_size: u64) -> u64 {
+    PART_SIZE.min(segment_size)
+}
 
 /// How far the erasure of a segment is.
 pub(crate) enum Progress {
@@ -52,13 +63,23 @@ pub(crate) struct CopyPace {
     pub(crate) pause: Duration,
 }
 
-/// A sealed segment, and the empty one that replaces it.
+/// A sealed segment, and the empty one for its next part.
 pub(crate) struct Rewrite {
     shared: Arc<Shared>,
-    source_end: Position,
-    /// Keeps the cleaner from doing the same work.
-    _source_pin: SegmentPin,
+    source: Source,
     target: SideSegment,
+    /// The part ends with the message that brings it to this many bytes.
+    target_size: u64,
+}
+
+/// The segment that is being replaced.
+struct Source {
+    /// The offset of the first record that no part has looked at.
+    offset: u64,
+    end: Position,
+    max_part_size: u64,
+    /// Keeps the cleaner from doing the same work.
+    _pin: SegmentPin,
 }
 
 /// A copy that is on disk, and that no row points to.
@@ -68,8 +89,13 @@ pub(crate) struct SyncedCopy {
     moves: Vec<MovedRecord>,
 }
 
-/// Begins to rewrite a segment, if that is possible and needed now.
-pub(crate) async fn begin(shared: &Arc<Shared>, segment: SegmentNumber) -> StoreResult<Progress> {
+/// Begins to rewrite a segment in parts of about `max_part_size` bytes at most, if that is possible
+/// and needed now.
+pub(crate) async fn begin(
+    shared: &Arc<Shared>,
+    segment: SegmentNumber,
+    max_part_size: u64,
+) -> StoreResult<Progress> {
     let store = Arc::clone(shared);
     shared
         .change(ERASE, 0, move |group| {
@@ -85,26 +111,42 @@ pub(crate) async fn begin(shared: &Arc<Shared>, segment: SegmentNumber) -> Store
                 return Ok(Progress::Waiting);
             }
 
-            Ok(Progress::Begun(Rewrite {
-                shared: store,
-                source_end: Position { segment, offset },
-                _source_pin: group.bodies.pin(segment),
-                target: group
-                    .bodies
-                    .begin_side_segment(live.saturating_add(octets(PREAMBLE_SIZE)))?,
-            }))
+            let source = Source {
+                offset: octets(PREAMBLE_SIZE),
+                end: Position { segment, offset },
+                max_part_size,
+                _pin: group.bodies.pin(segment),
+            };
+            Rewrite::begin_part(store, source, live, group).map(Progress::Begun)
         })
         .await
 }
 
 impl Rewrite {
-    /// Copies the live records that are not damaged. Blocks for the disk.
-    pub(crate) fn copy(self, pace: CopyPace) -> Result<SyncedCopy, OpenError> {
+    /// The `live` bytes that are left get parts of equal size, so that the last one is not tiny.
+    fn begin_part(
+        shared: Arc<Shared>,
+        source: Source,
+        live: u64,
+        group: &mut Group<'_>,
+    ) -> Result<Self, StepError> {
+        let parts = live.div_ceil(source.max_part_size);
+        let target_size = live.div_ceil(parts) + octets(PREAMBLE_SIZE);
+        Ok(Self {
+            shared,
+            source,
+            target: group.bodies.begin_side_segment(target_size)?,
+            target_size,
+        })
+    }
+
+    /// Copies the next live records that are not damaged. Blocks for the disk.
+    pub(crate) fn copy(mut self, pace: CopyPace) -> Result<SyncedCopy, OpenError> {
         let store = self.shared.segment_cache.store;
         let source = self
             .shared
             .disk
-            .open(self.source_end.segment)
+            .open(self.source.end.segment)
             .map_err(self.read_error())?;
 
         let start = Position {
@@ -118,30 +160,31 @@ impl Rewrite {
         };
         let mut written = 0;
         let mut moves = Vec::new();
+        let mut copied = HashSet::new();
 
-        let mut offset = octets(PREAMBLE_SIZE);
-        while let Some((id, from)) = self
-            .next_record(&*source, offset)
-            .map_err(self.read_error())?
+        while end.offset < self.target_size
+            && let Some((id, extents)) = self.next_message(&*source, &copied)?
         {
-            offset = from.end().offset;
-            let Some(record) = self.read_if_live(&*source, id, from)? else {
-                continue;
-            };
+            copied.insert(id);
+            for from in extents {
+                let Some(record) = self.read_if_intact(&*source, from)? else {
+                    continue;
+                };
 
-            let to = Extent {
-                segment: end.segment,
-                offset: end.offset,
-                ..from
-            };
-            parts.extend(record.parts(store, end));
-            moves.push(MovedRecord { id, from, to });
-            end = to.end();
+                let to = Extent {
+                    segment: end.segment,
+                    offset: end.offset,
+                    ..from
+                };
+                parts.extend(record.parts(store, end));
+                moves.push(MovedRecord { id, from, to });
+                end = to.end();
 
-            if end.offset - written >= pace.step {
-                self.write(&std::mem::take(&mut parts), written)?;
-                written = end.offset;
-                std::thread::sleep(pace.pause);
+                if end.offset - written >= pace.step {
+                    self.write(&std::mem::take(&mut parts), written)?;
+                    written = end.offset;
+                    std::thread::sleep(pace.pause);
+                }
             }
         }
 
@@ -157,6 +200,34 @@ impl Rewrite {
         })
     }
 
+    /// Goes to the next live record of a message that is not copied, and returns all records of
+    /// that message in the source. They stay in one part, since a reader keeps each of its files
+    /// open.
+    fn next_message(
+        &mut self,
+        source: &dyn SegmentFile,
+        copied: &HashSet<MessageId>,
+    ) -> Result<Option<(MessageId, Vec<Extent>)>, OpenError> {
+        loop {
+            let next = self.next_record(source, self.source.offset);
+            let Some((id, extent)) = next.map_err(self.read_error())? else {
+                self.source.offset = self.source.end.offset;
+                return Ok(None);
+            };
+            self.source.offset = extent.end().offset;
+            if copied.contains(&id) {
+                continue;
+            }
+
+            let mut extents = self.live_extents(id)?;
+            if extents.contains(&extent) {
+                extents.retain(|other| other.segment == extent.segment);
+                extents.sort_unstable_by_key(|other| other.offset);
+                return Ok(Some((id, extents)));
+            }
+        }
+    }
+
     /// The first record at or after an offset. Damaged headers are skipped.
     fn next_record(
         &self,
@@ -166,11 +237,11 @@ impl Rewrite {
         let store = self.shared.segment_cache.store;
         let at = Position {
             offset,
-            ..self.source_end
+            ..self.source.end
         };
         let found = match read_header(source, store, at) {
             Ok(header) => Some((at, header)),
-            Err(ReadError::Damaged(_)) => next_header(source, store, at, self.source_end.offset)?,
+            Err(ReadError::Damaged(_)) => next_header(source, store, at, self.source.end.offset)?,
             Err(ReadError::Read(_, error)) => return Err(error),
         };
 
@@ -184,13 +255,8 @@ impl Rewrite {
         }))
     }
 
-    /// None if the record is dead or damaged.
-    fn read_if_live(
-        &self,
-        source: &dyn SegmentFile,
-        id: MessageId,
-        extent: Extent,
-    ) -> Result<Option<Record>, OpenError> {
+    /// The records to which the row of a message points.
+    fn live_extents(&self, id: MessageId) -> Result<Vec<Extent>, OpenError> {
         self.shared.ensure_not_stopping()?;
         let snapshot = self
             .shared
@@ -201,10 +267,16 @@ impl Rewrite {
             .get(space, &key)
             .map_err(OpenError::other("read the index"))?;
         let row = row.as_deref().and_then(MessageRow::decode);
-        if !row.is_some_and(|row| row.extents.contains(&extent)) {
-            return Ok(None);
-        }
+        Ok(row.map_or_default(|row| row.extents))
+    }
 
+    /// None if the record is damaged.
+    fn read_if_intact(
+        &self,
+        source: &dyn SegmentFile,
+        extent: Extent,
+    ) -> Result<Option<Record>, OpenError> {
+        self.shared.ensure_not_stopping()?;
         match read_record(source, self.shared.segment_cache.store, extent) {
             Ok((header, payload)) => Ok(Some(Record::copy_of(header, payload))),
             Err(ReadError::Damaged(_)) => Ok(None),
@@ -221,7 +293,7 @@ impl Rewrite {
     }
 
     fn read_error(&self) -> impl FnOnce(io::Error) -> OpenError {
-        |error| OpenError::file("read", self.source_end.segment.to_string())(error)
+        |error| OpenError::file("read", self.source.end.segment.to_string())(error)
     }
 
     fn write_error(&self) -> impl FnOnce(io::Error) -> OpenError {
@@ -230,15 +302,19 @@ impl Rewrite {
 }
 
 impl SyncedCopy {
-    /// Points the rows to the copy, and returns its size.
-    pub(crate) async fn commit(self) -> Result<u64, ErasureError> {
+    /// The bytes that were written.
+    pub(crate) fn size(&self) -> u64 {
+        self.end.offset
+    }
+
+    /// Points the rows to the copy, and begins the next part if there is one.
+    pub(crate) async fn commit(self) -> Result<Option<Rewrite>, ErasureError> {
         let Self {
             rewrite,
             end,
             moves,
         } = self;
         let shared = Arc::clone(&rewrite.shared);
-        let source = rewrite.source_end.segment;
 
         // Each step owns the pins: the writer does it even if this future is dropped.
         let mut rewrite = shared
@@ -258,12 +334,17 @@ impl SyncedCopy {
                 .await?;
         }
 
-        let uncopied_bytes = shared
-            .change(ERASE, 0, move |group| group.live(source))
-            .await?;
-        match uncopied_bytes {
-            0 => Ok(end.offset),
-            _ => Err(ErasureError::Damaged(source.to_string())),
-        }
+        let continue_rewrite = move |group: &mut Group<'_>| {
+            let Rewrite { shared, source, .. } = rewrite;
+            let segment = source.end.segment;
+            Ok(match group.live(segment)? {
+                0 => Ok(None),
+                _ if source.offset >= source.end.offset => {
+                    Err(ErasureError::Damaged(segment.to_string()))
+                }
+                live => Ok(Some(Rewrite::begin_part(shared, source, live, group)?)),
+            })
+        };
+        shared.change(ERASE, 0, continue_rewrite).await?
     }
 }

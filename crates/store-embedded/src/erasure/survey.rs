@@ -10,10 +10,10 @@ use super::{ERASE, ErasureError};
 use crate::OpenError;
 use crate::decode::octets;
 use crate::disk::SegmentNumber;
-use crate::index::Space;
+use crate::index::{Snapshot, Space};
 use crate::rows::decode_number;
 use crate::segment::PREAMBLE_SIZE;
-use crate::shared::{Shared, unreadable};
+use crate::shared::{Shared, engine, unreadable};
 
 /// The segments at one moment.
 pub(super) struct Survey {
@@ -41,6 +41,13 @@ impl Survey {
             })
             .await?;
 
+        // A terabyte of old mail has a quarter of a million segments.
+        let comparing = move || Self::of(&lengths, &*snapshot);
+        let compared = tokio::task::spawn_blocking(comparing).await;
+        compared.unwrap_or_else(|error| Err(engine(ERASE, error)))
+    }
+
+    fn of(lengths: &BTreeMap<SegmentNumber, u64>, snapshot: &dyn Snapshot) -> StoreResult<Self> {
         let mut live_bytes = BTreeMap::new();
         snapshot
             .scan(Space::Segment, &[], None, &mut |key, value| {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cassmail_mail::{AccountId, MessageId};
 use memchr::memmem;
 
-use super::machine::{SimulatedMachine, drive};
+use super::machine::{SEGMENT_SIZE, SimulatedMachine, drive};
 use super::noise;
 use crate::disk::{DiskFault, SegmentNumber};
 use crate::erasure::rewrite::{self, CopyPace, Progress, Rewrite};
@@ -15,12 +15,15 @@ pub(super) const COPY_PACE: CopyPace = CopyPace {
     pause: Duration::ZERO,
 };
 
+/// A segment has up to three parts.
+const PART_SIZE: u64 = SEGMENT_SIZE / 3;
+
 const MESSAGES: u8 = 12;
 
 impl SimulatedMachine {
     pub(super) fn begin_rewrite(&self, segment: SegmentNumber) -> Option<Rewrite> {
         let store = self.store();
-        match drive(store, rewrite::begin(&store.shared, segment)) {
+        match drive(store, rewrite::begin(&store.shared, segment, PART_SIZE)) {
             Ok(Progress::Begun(rewrite)) => Some(rewrite),
             _ => None,
         }
@@ -29,10 +32,9 @@ impl SimulatedMachine {
     /// Rewrites each segment, and continues after errors.
     fn rewrite_all(&self) {
         for (segment, _) in self.lengths() {
-            if let Some(rewrite) = self.begin_rewrite(segment)
-                && let Ok(copy) = rewrite.copy(COPY_PACE)
-            {
-                let _ = drive(self.store(), copy.commit());
+            let mut next = self.begin_rewrite(segment);
+            while let Some(Ok(copy)) = next.map(|rewrite| rewrite.copy(COPY_PACE)) {
+                next = drive(self.store(), copy.commit()).ok().flatten();
             }
             self.store().maintain();
         }

@@ -19,6 +19,7 @@ use super::machine::{
     SEGMENT_SIZE, STORE_TIMEOUT, SimulatedMachine, Verb, address, attempt, delivery, drive, submit,
 };
 use crate::disk::DiskFault;
+use crate::erasure::rewrite::Rewrite;
 use crate::{Embedded, ErasureError};
 
 /// Accounts that always exist; `guest` is created and removed.
@@ -520,6 +521,11 @@ impl History {
     }
 
     fn refresh_a_folder(&mut self) {
+        // The view is then one that the store has kept without a session, or a new one.
+        if self.random.once_in(3) {
+            self.clients.log_out();
+        }
+
         let account = self.owners()[0];
         // A failed refresh tells the client nothing.
         let _ = self.clients.refresh(&self.machine, account);
@@ -578,10 +584,14 @@ impl History {
         let Some(&(segment, _)) = segments.get(self.random.between(0, segments.len())) else {
             return;
         };
-        let Some(rewrite) = self.machine.begin_rewrite(segment) else {
-            return;
-        };
+        let mut next = self.machine.begin_rewrite(segment);
+        while let Some(rewrite) = next {
+            next = self.rewrite_part(rewrite);
+        }
+    }
 
+    /// Returns the next part.
+    fn rewrite_part(&mut self, rewrite: Rewrite) -> Option<Rewrite> {
         if self.random.once_in(2) {
             self.step();
         }
@@ -590,14 +600,10 @@ impl History {
             self.step();
         }
 
-        if let Ok(copy) = copy
-            && !self.random.once_in(5)
-        {
-            let result = drive(self.machine.store(), copy.commit());
-            assert!(
-                !matches!(result, Err(ErasureError::Damaged(_))),
-                "{result:?}"
-            );
+        let copy = copy.ok().filter(|_| !self.random.once_in(5))?;
+        match drive(self.machine.store(), copy.commit()) {
+            Err(ErasureError::Damaged(segment)) => panic!("{segment} is damaged"),
+            next => next.ok().flatten(),
         }
     }
 

@@ -19,6 +19,9 @@ const MAX_ZEROS_SIZE: u64 = 1024 * 1024;
 /// byte twice costs more than their syncs save.
 const MAX_SMALL_GROUP_SIZE: u64 = 64 * 1024;
 
+/// Numbers that are set aside for side segments at once.
+const SIDE_NUMBERS: u64 = 1000;
+
 /// The zeros of one write. Larger writes create large pages in the page cache, which each later
 /// sync of a small mail has to go through.
 static ZEROS: [u8; 16 * 1024] = [0; 16 * 1024];
@@ -35,6 +38,8 @@ pub(crate) struct Bodies {
     /// Side segments that are not sealed yet.
     unfinished: BTreeSet<SegmentNumber>,
     next: SegmentNumber,
+    /// Unused numbers for side segments, all below that of the head.
+    side_numbers: Range<u64>,
     /// Every byte before it is on disk.
     synced: Position,
     /// Segments with records that await their rows, as long as the pin has a second owner: chunks
@@ -105,6 +110,7 @@ impl Bodies {
             sealed,
             unfinished: BTreeSet::new(),
             next: last.max(proven.segment).next(),
+            side_numbers: 0..0,
             synced: proven,
             pins: BTreeMap::new(),
         }
@@ -142,29 +148,36 @@ impl Bodies {
         })
     }
 
-    /// Creates a segment of `size` bytes, then seals the head. In this order a full disk changes
-    /// nothing. The name is durable before any row can point there.
-    fn create_segment(
-        &mut self,
+    /// Creates a segment of `size` bytes. The name is durable before any row can point there.
+    fn create_file(
+        &self,
+        number: SegmentNumber,
         size: u64,
-    ) -> Result<(SegmentNumber, Arc<dyn SegmentFile>), StepError> {
-        let number = self.next;
+    ) -> Result<Arc<dyn SegmentFile>, StepError> {
         let file = match self.disk.create(number, size) {
             Ok(file) => file,
             Err(error) if is_lack_of_room(&error) => return Err(StepError::FULL),
             Err(error) => return Err(FatalError::of("create a segment")(error).into()),
         };
-        self.next = number.next();
         self.disk
             .sync_folder()
             .map_err(FatalError::of("sync the folder of segments"))?;
-        self.seal()?;
-        Ok((number, file))
+        Ok(file)
     }
 
-    /// Creates a side segment. The next head comes after it, so it may count as synced once it is.
+    /// Creates a side segment. Its number is below that of the head, so it may count as synced once
+    /// it is. That takes a new head only now and then: a message that is arriving would otherwise
+    /// be spread over many files.
     pub(crate) fn begin_side_segment(&mut self, size: u64) -> Result<SideSegment, StepError> {
-        let (number, file) = self.create_segment(size)?;
+        if self.side_numbers.is_empty() {
+            self.seal()?;
+            self.side_numbers = self.next.0..self.next.0.saturating_add(SIDE_NUMBERS);
+            self.next = SegmentNumber(self.side_numbers.end);
+        }
+
+        let number = SegmentNumber(self.side_numbers.start);
+        let file = self.create_file(number, size)?;
+        self.side_numbers.start += 1;
         self.unfinished.insert(number);
         Ok(SideSegment {
             number,
@@ -199,7 +212,12 @@ impl Bodies {
         let size = self
             .segment_size
             .max(min_size.saturating_add(octets(PREAMBLE_SIZE)));
-        let (number, file) = self.create_segment(size)?;
+
+        // In this order a full disk changes nothing.
+        let number = self.next;
+        let file = self.create_file(number, size)?;
+        self.next = number.next();
+        self.seal()?;
 
         let start = Position {
             segment: number,

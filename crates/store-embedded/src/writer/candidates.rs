@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use super::bodies::Bodies;
 use crate::disk::SegmentNumber;
+use crate::erasure::rewrite::part_size;
 use crate::index::{IndexError, RowChange, Snapshot, Space};
 use crate::rows::{decode_number, segment_key};
 
@@ -20,7 +21,8 @@ const MIN_SEGMENTS_TO_JOIN: usize = 8;
 
 /// Sealed segments, sorted by what can be done with them.
 pub(super) struct Candidates {
-    segment_size: u64,
+    /// Shorter segments are joined. Those that erasure writes are longer.
+    min_length: u64,
     /// Segments that have to be checked.
     changed: BTreeSet<SegmentNumber>,
     /// Segments from this number on were not sealed at the last check.
@@ -33,7 +35,7 @@ pub(super) struct Candidates {
 impl Candidates {
     pub(super) fn new(segment_size: u64) -> Self {
         Self {
-            segment_size,
+            min_length: part_size(segment_size) / 4,
             changed: BTreeSet::new(),
             next: SegmentNumber::default(),
             dead: BTreeSet::new(),
@@ -88,7 +90,7 @@ impl Candidates {
     }
 
     fn is_small(&self, length: u64) -> bool {
-        length < self.segment_size / 4
+        length < self.min_length
     }
 
     fn joins_small(&self) -> bool {

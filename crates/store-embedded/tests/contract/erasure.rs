@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use cassmail_mail::{AccountId, UnixTime};
 use cassmail_skip::skip;
+use cassmail_store::folders::MailFolders as _;
 use cassmail_store::{Accounts as _, Health, Store as _};
 use cassmail_store_embedded::{ErasureError, ErasureReport, Options};
 use memchr::memmem;
@@ -15,6 +16,8 @@ use crate::room::SmallDisk;
 use crate::test_store::{Mail, TestStore, address, contents, segments};
 
 const MAIL_SIZE: usize = 40_000;
+
+const MIB: u64 = 1024 * 1024;
 
 /// A store in which a fifth of the mail is removed: too little for the cleaner.
 struct Scene {
@@ -70,6 +73,78 @@ fn found(folder: &Path, mails: &[Mail]) -> usize {
             .any(|(_, bytes)| memmem::find(bytes, marker(mail)).is_some())
     };
     mails.iter().filter(is_found).count()
+}
+
+/// A store with segments of the default size.
+fn store_with_large_segments(folder: &Path) -> TestStore {
+    let options = Options {
+        segment_size: 256 * MIB,
+        ..options(folder)
+    };
+    TestStore::open_with(options).unwrap()
+}
+
+#[tokio::test]
+async fn a_store_that_older_versions_can_open_is_not_split() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = store_with_large_segments(folder.path());
+    let ann = test.account("ann").await;
+    let mails = test.deliver_many(ann, 30, 400_000).await;
+
+    test.remove(&mails[..1]).await;
+    test.store.erase().await.unwrap();
+
+    assert_eq!(segments(folder.path()).len(), 1);
+}
+
+#[tokio::test]
+async fn an_erasure_spreads_neither_a_large_message_nor_new_mail_over_several_files() {
+    const LARGE: usize = 12_000_000;
+    let folder = tempfile::tempdir().unwrap();
+    let test = store_with_large_segments(folder.path());
+    test.store.begin_uids(day(0)).await.unwrap();
+    let ann = test.account("ann").await;
+    let small = test.deliver_many(ann, 2, 1000).await;
+    test.deliver(ann, LARGE).await;
+    let large_files = || {
+        let sizes = segments(folder.path()).into_iter().flat_map(fs::metadata);
+        sizes.filter(|file| file.len() > LARGE as u64).count()
+    };
+
+    test.remove(&small[..1]).await;
+    test.store.erase().await.unwrap();
+    assert_eq!(large_files(), 1);
+
+    // The head goes on through the next erasure.
+    test.deliver(ann, LARGE / 2).await;
+    test.remove(&small[1..]).await;
+    test.store.erase().await.unwrap();
+    test.deliver(ann, LARGE / 2).await;
+    test.store.close().await.unwrap();
+    assert_eq!((large_files(), segments(folder.path()).len()), (2, 2));
+}
+
+#[tokio::test]
+async fn the_second_erasure_of_old_mail_writes_only_the_part_that_had_the_message() {
+    let folder = tempfile::tempdir().unwrap();
+    let test = store_with_large_segments(folder.path());
+    test.store.begin_uids(day(0)).await.unwrap();
+    let ann = test.account("ann").await;
+    let mails = test.deliver_many(ann, 100, 400_000).await;
+
+    test.remove(&mails[..1]).await;
+    assert!(test.store.erase().await.unwrap().copied_bytes > 37 * MIB);
+    let parts = segments(folder.path());
+    assert_eq!(parts.len(), 10);
+
+    // The cleaner must not have joined the parts.
+    test.remove(&mails[1..2]).await;
+    assert!(test.store.erase().await.unwrap().copied_bytes < 4 * MIB);
+    assert_eq!(parts.iter().filter(|part| part.exists()).count(), 9);
+
+    let test = test.reopen().await;
+    test.assert_has(ann, &mails[2..]).await;
+    test.assert_sound().await;
 }
 
 #[tokio::test]
