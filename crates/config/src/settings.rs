@@ -602,6 +602,7 @@ table! {
         clear_text_login: bool,
         per_source: u32 [1, 1_000_000],
         sessions_per_account: u32 [1, 1_000_000],
+        cache_size: ByteSize [ByteSize::mib(1), ByteSize::gib(1024)],
     }
 }
 

@@ -57,7 +57,7 @@ pub enum Question {
     Read(Uid, u64),
     /// No further read of the last message follows. Answer: [`Answer::Done`].
     CloseMessage,
-    /// Which of these messages have a cached summary? Answer: [`Answer::Summaries`].
+    /// What are the cached summaries of these messages? Answer: [`Answer::Summaries`].
     Summaries(Vec<Uid>),
     /// Cache this summary of the message that was read last, if that is possible without delay.
     /// Answer: [`Answer::Done`].
@@ -118,11 +118,10 @@ pub enum Answer {
     Opened(Result<(), ReadRefusal>),
     /// To [`Question::Read`]: at least one byte.
     Piece(Result<Bytes, ReadRefusal>),
-    /// To [`Question::Summaries`]; none if the store caches no summaries.
-    Summaries(Option<BTreeMap<Uid, Bytes>>),
-    /// To [`Question::SearchSummaries`], for the messages that have a summary; none if the store
-    /// caches no summaries.
-    SummariesSearched(Option<BTreeMap<Uid, SearchFindings>>),
+    /// To [`Question::Summaries`], in its order.
+    Summaries(Vec<Option<Bytes>>),
+    /// To [`Question::SearchSummaries`], in its order; none for a message without a summary.
+    SummariesSearched(Vec<Option<SearchFindings>>),
     /// To [`Question::SearchText`], in its order; none for a message that is gone.
     Searched(Result<Vec<Option<SearchFindings>>, Refusal>),
     /// To [`Question::ChangeFlags`]: the change is durable, and these were the messages before it.

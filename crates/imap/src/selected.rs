@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::ops::{Range, RangeInclusive};
 
-use cassmail_mail::{Flags, FolderView, SystemFlag, Uid};
+use cassmail_mail::{Flags, FolderMessage, FolderView, SystemFlag, Uid, UidSpan};
 
 use crate::command::{Access, Numbering, SequenceSet};
 use crate::response::Output;
@@ -79,10 +79,12 @@ pub(crate) struct KnownMessages {
     keywords: BTreeMap<String, String>,
     /// The version of the last view from which new mail and keywords were taken.
     added_version: Option<u64>,
-    /// The version of the last view with which all messages were compared.
-    compared_version: Option<u64>,
-    /// Whether that comparison has found removals that it could not announce.
-    has_withheld_removals: bool,
+    /// The version of the last view whose changes were compared.
+    compared_version: u64,
+    /// The messages whose flags the client has been told by a command since then.
+    told: Option<UidSpan>,
+    /// The removals that could not be announced yet.
+    withheld: Option<UidSpan>,
     is_read_only: bool,
 }
 
@@ -90,7 +92,7 @@ impl KnownMessages {
     /// Begins with a view, and writes its FLAGS and its EXISTS.
     pub(crate) fn select(view: &FolderView, access: Access, output: &mut Output<'_>) -> Self {
         let mut known = Self {
-            compared_version: Some(view.version()),
+            compared_version: view.version(),
             is_read_only: access == Access::ReadOnly,
             ..Self::default()
         };
@@ -107,6 +109,21 @@ impl KnownMessages {
 
     pub(crate) fn get(&self, position: usize) -> Option<KnownMessage> {
         self.messages.get(position).copied()
+    }
+
+    /// Each position with its message, unless the view lacks that.
+    pub(crate) fn in_view<'v>(
+        &self,
+        positions: impl Iterator<Item = usize>,
+        view: &'v FolderView,
+    ) -> Vec<(usize, Option<&'v FolderMessage>)> {
+        let positions: Vec<_> = positions.collect();
+        let uids = positions
+            .iter()
+            .map_while(|&position| Some(self.get(position)?.uid));
+        let mut messages = view.get_each(uids);
+        let with_message = |&position| (position, messages.next().flatten());
+        positions.iter().map(with_message).collect()
     }
 
     /// The positions of the messages of a set, in ascending order. Sequence numbers and `*` refer
@@ -151,7 +168,7 @@ impl KnownMessages {
             && known.flags != digest
         {
             known.flags = digest;
-            self.compared_version = None;
+            self.told = Some(UidSpan::of(known.uid).join(self.told));
         }
     }
 
@@ -174,69 +191,80 @@ impl KnownMessages {
         }
     }
 
-    /// Announces all that a view has in another way, for the messages from the UID `from` on, or
-    /// for all. If the output becomes full, returns the UID with which to continue.
+    /// Announces all that a view has in another way. If the output becomes full, returns the
+    /// messages that the next call has to get as `rest`.
     pub(crate) fn announce_changes(
         &mut self,
         view: &FolderView,
         expunges: Expunges,
-        from: Option<Uid>,
+        rest: Option<UidSpan>,
         output: &mut Output<'_>,
-    ) -> Option<Uid> {
+    ) -> Option<UidSpan> {
         self.announce_new(view, output);
 
-        if from.is_none() {
-            let has_removals = self.has_withheld_removals && expunges == Expunges::Announced;
-            if self.compared_version == Some(view.version()) && !has_removals {
-                return None;
-            }
-            self.compared_version = Some(view.version());
-            self.has_withheld_removals = false;
-        }
-        self.compare(view, expunges, from.unwrap_or(Uid::FIRST), output)
+        let span = rest.or_else(|| self.take_uncompared(view, expunges))?;
+        let first = self.compare(view, expunges, span, output)?;
+        Some(UidSpan { first, ..span })
     }
 
+    /// The messages that the client may know in another way than the view has them.
+    fn take_uncompared(&mut self, view: &FolderView, expunges: Expunges) -> Option<UidSpan> {
+        let compared_version = std::mem::replace(&mut self.compared_version, view.version());
+        let spans = [
+            view.changed_since(compared_version),
+            self.told.take(),
+            self.withheld.take_if(|_| expunges == Expunges::Announced),
+        ];
+        spans.into_iter().flatten().reduce(UidSpan::join)
+    }
+
+    /// Returns the first UID that is not compared because the output is full.
     fn compare(
         &mut self,
         view: &FolderView,
         expunges: Expunges,
-        from: Uid,
+        span: UidSpan,
         output: &mut Output<'_>,
     ) -> Option<Uid> {
-        let mut current = view.messages_from(from).iter().peekable();
-        let mut position = self.messages.partition_point(|known| known.uid < from);
+        let start = self
+            .messages
+            .partition_point(|known| known.uid < span.first);
+        let end = self
+            .messages
+            .partition_point(|known| known.uid <= span.last);
+        let mut current = view.messages_from(span.first).iter().peekable();
+        let mut position = start;
         let mut rest = None;
 
-        self.messages.retain_mut(|known| {
-            if known.uid < from || rest.is_some() {
-                return true;
-            }
-            if output.is_full() {
-                rest = Some(known.uid);
-                return true;
+        let is_expunged = |known: &mut KnownMessage| {
+            if rest.is_some() || output.is_full() {
+                rest.get_or_insert(known.uid);
+                return false;
             }
 
             while current.next_if(|message| message.uid < known.uid).is_some() {}
-            match (
-                current.next_if(|message| message.uid == known.uid),
-                expunges,
-            ) {
-                (Some(message), _) => {
+            match current.next_if(|message| message.uid == known.uid) {
+                Some(message) => {
                     let flags = &message.attributes.flags;
                     let digest = FlagsDigest::of(flags);
                     if std::mem::replace(&mut known.flags, digest) != digest {
                         write_flags(position, known.uid, flags, output);
                     }
                 }
-                (None, Expunges::Withheld) => self.has_withheld_removals = true,
-                (None, Expunges::Announced) => {
+                None if expunges == Expunges::Withheld => {
+                    self.withheld = Some(UidSpan::of(known.uid).join(self.withheld));
+                }
+                None => {
                     output.line(format_args!("* {} EXPUNGE", number_of(position)));
-                    return false;
+                    return true;
                 }
             }
             position = position.saturating_add(1);
-            true
-        });
+            false
+        };
+        self.messages
+            .extract_if(start..end, is_expunged)
+            .for_each(drop);
         rest
     }
 

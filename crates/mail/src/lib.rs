@@ -22,6 +22,7 @@
 mod address;
 mod attributes;
 mod base32;
+mod change_log;
 mod clock;
 mod deliver_by;
 mod domain;
@@ -53,6 +54,7 @@ mod xtext;
 
 pub use address::{Address, AddressError, LocalPart};
 pub use attributes::{Attributes, InternalDate};
+pub use change_log::UidSpan;
 pub use clock::{Clock, ManualClock, Sleep};
 pub use deliver_by::{DeliverBy, LateMail};
 pub use domain::{Domain, DomainError};

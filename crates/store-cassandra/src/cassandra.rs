@@ -260,7 +260,7 @@ impl Core {
                 rotation,
             ),
             locations: LocationCache::new(options.location_cache_capacity),
-            folders: FolderState::default(),
+            folders: FolderState::new(options.folder_cache),
             retirement: BucketRetirement::default(),
             pins: BodyPins::default(),
             membership: Membership::new(

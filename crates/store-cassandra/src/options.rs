@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cassmail_mail::{Clock, IdMinter};
 use cassmail_store::encryption::Keyring;
+use cassmail_store::folders::DEFAULT_CACHE_SIZE;
 
 use crate::Encryption;
 
@@ -31,6 +32,8 @@ pub struct Options {
     pub in_flight: usize,
     /// Maximum number of listed messages whose locations are cached without an open session.
     pub location_cache_capacity: usize,
+    /// Memory for the views of folders that no IMAP session has open, in bytes.
+    pub folder_cache: u64,
     /// How long a writer trusts what it has read of an account and its directory: see
     /// [`Store::address_ttl`](cassmail_store::Store::address_ttl). All nodes need the same value,
     /// of at most ten minutes.
@@ -83,6 +86,7 @@ impl Options {
             commit_log: CommitLog::default(),
             in_flight: 256,
             location_cache_capacity: 100_000,
+            folder_cache: DEFAULT_CACHE_SIZE,
             address_ttl: Duration::from_secs(1),
             minted_by: None,
             clock,

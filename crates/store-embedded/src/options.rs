@@ -5,6 +5,7 @@ use std::time::Duration;
 
 pub use cassmail_store::compression::Codec;
 use cassmail_store::encryption::Keyring;
+use cassmail_store::folders::DEFAULT_CACHE_SIZE;
 
 const MIB: u64 = 1024 * 1024;
 
@@ -26,6 +27,8 @@ pub struct Options {
     pub index_cache: u64,
     /// Memory for cached listings of mailboxes, in bytes.
     pub listing_cache: u64,
+    /// Memory for summaries, and for the views of folders that no session has open, in bytes.
+    pub folder_cache: u64,
     /// Bytes that cleaning copies in one step of maintenance.
     pub cleaning_step: u64,
     /// How often there is maintenance.
@@ -57,6 +60,7 @@ impl Options {
             keyring: Keyring::default(),
             index_cache: 8 * MIB,
             listing_cache: 64 * MIB,
+            folder_cache: DEFAULT_CACHE_SIZE,
             cleaning_step: MIB,
             pace: Pace {
                 busy: Duration::from_millis(50),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_mail::{FolderKey, MessageId};
-use cassmail_store::encryption::{BodyDecryptor, PieceError, decrypt_value};
+use cassmail_store::encryption::{BodyDecryptor, BodyKey, PieceError, decrypt_value};
 use cassmail_store::queue::QueuedBody;
 use cassmail_store::{BodyReader, DeliveredBody, ErrorKind, StoreError, StoreFuture, StoreResult};
 use xxhash_rust::xxh3::Xxh3;
@@ -263,5 +263,9 @@ async fn read_aside(
 impl BodyReader for SegmentBodyReader {
     fn next(&mut self) -> StoreFuture<'_, Option<Bytes>> {
         Box::pin(self.next_piece())
+    }
+
+    fn key(&self) -> Option<BodyKey> {
+        self.decryptor.body_key()
     }
 }

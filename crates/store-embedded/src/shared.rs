@@ -86,7 +86,7 @@ impl Shared {
             segment_cache,
             listing_cache: ListingCache::with_capacity(how.listing_cache),
             usage_table: UsageTable::with_capacity(USAGE_TABLE_CAPACITY),
-            open_folders: OpenFolders::default(),
+            open_folders: OpenFolders::new(how.folder_cache, how.keyring.clone()),
             format_file,
             target_index: TargetIndex::default(),
             read_ahead: ReadAhead::default(),

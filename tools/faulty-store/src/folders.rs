@@ -81,9 +81,8 @@ impl MailFolders for FaultyStore {
         self.on_folders(Verb::Attributes, |folders| folders.attributes(folder, id))
     }
 
-    fn summary_cache(&self) -> Option<&dyn SummaryCache> {
-        self.inner.folders()?.summary_cache()?;
-        Some(self)
+    fn summary_cache(&self) -> &dyn SummaryCache {
+        self
     }
 
     fn removal_notices(&self) -> Option<&dyn RemovalNotices> {

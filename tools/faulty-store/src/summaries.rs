@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use cassmail_mail::{FolderKey, MessageId};
 use cassmail_store::StoreFuture;
-use cassmail_store::folders::{MailFolders, NewSummary, SummaryCache};
+use cassmail_store::folders::{NewSummary, SummaryCache};
 
 use super::{FaultyStore, Verb};
 
 impl FaultyStore {
     fn inner_cache(&self) -> &dyn SummaryCache {
-        let cache = self.inner.folders().and_then(MailFolders::summary_cache);
-        cache.expect("the cache is offered only if the wrapped store has one")
+        let folders = self.inner.folders();
+        let folders = folders.expect("folders are offered only if the wrapped store has them");
+        folders.summary_cache()
     }
 }
 

@@ -1,11 +1,11 @@
 //! Searches the text of messages. There is no index, so a search may read gigabytes: a node runs
 //! only a few at once, and accounts take turns in slices of a second.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cassmail_headers::mime::{
-    Extent, SearchFindings, SearchTerms, Summary, SummaryReader, TextSearch,
+    Extent, SearchFindings, SearchTerms, ShortHeader, SummaryReader, TextSearch,
 };
 use cassmail_imap::{ReadRefusal, Refusal};
 use cassmail_mail::{Moment, Uid};
@@ -18,6 +18,9 @@ use crate::service::ImapService;
 
 /// How long a search runs before others have their turn.
 const SLICE_DURATION: Duration = Duration::from_secs(1);
+
+/// A batch of summaries usually takes less, and then need not wait for searches that read messages.
+const MAX_TIME_WITHOUT_TURN: Duration = Duration::from_millis(2);
 
 /// The turn of one search.
 struct Slice<'a> {
@@ -52,23 +55,31 @@ impl Mailbox {
         &self,
         uids: &[Uid],
         terms: &SearchTerms,
-    ) -> Option<BTreeMap<Uid, SearchFindings>> {
-        self.service.folders().summary_cache()?;
+    ) -> Vec<Option<SearchFindings>> {
+        let mut summaries = self.summaries(uids).await.into_iter();
+        let search = |summary: Option<(Bytes, u64)>| {
+            let (bytes, size) = summary?;
+            Some(ShortHeader::of_summary(&bytes, size)?.search(terms))
+        };
+
+        let clock = self.service.access.clock();
+        let turn_needed_at = clock.now().after(MAX_TIME_WITHOUT_TURN);
+        let mut findings = Vec::with_capacity(uids.len());
+        while clock.now() < turn_needed_at {
+            let Some(summary) = summaries.next() else {
+                return findings;
+            };
+            findings.push(search(summary));
+        }
+
         let _turn = self.account.search.lock().await;
         let mut slice = Slice::begin(&self.service).await;
-
-        let mut findings = BTreeMap::new();
-        for (uid, bytes) in self.summaries(uids).await? {
-            let size = self.message(uid).map(|message| message.entry.size);
-            let summary = size.and_then(|size| Summary::decode(&bytes, size));
-            if let Some(header) = summary.and_then(|summary| summary.header) {
-                findings.insert(uid, header.search(terms));
-            }
-
+        for summary in summaries {
+            findings.push(search(summary));
             slice.renew_if_over().await;
             tokio::task::yield_now().await;
         }
-        Some(findings)
+        findings
     }
 
     /// Searches the first of these messages, as many as fit into one slice, and at least one.
@@ -82,8 +93,7 @@ impl Mailbox {
         let ends_at = slice.ends_at;
 
         // With such terms, only the messages that lack a summary are read.
-        let caches = terms.are_all_in_summary() && self.service.folders().summary_cache().is_some();
-        let mut summaries = caches.then(SummaryBatch::default);
+        let mut summaries = terms.are_all_in_summary().then(SummaryBatch::default);
 
         let mut findings = Vec::new();
         for &uid in uids {
@@ -99,6 +109,7 @@ impl Mailbox {
             if self.service.access.clock().now() >= ends_at {
                 break;
             }
+            tokio::task::yield_now().await;
         }
 
         if let Some(mut summaries) = summaries {
@@ -135,7 +146,6 @@ impl Mailbox {
             batch.add(self, &reader, encoded);
         }
 
-        tokio::task::yield_now().await;
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_headers::mime::EncodedSummary;
 use cassmail_imap::MAX_SUMMARIES;
-use cassmail_mail::{MessageId, Uid};
+use cassmail_mail::{FolderMessage, Uid};
 use cassmail_store::folders::NewSummary;
 
 use super::reading::MessageReader;
@@ -52,9 +52,8 @@ impl SummaryBatch {
         };
 
         tokio::spawn(async move {
-            if let Some(cache) = service.folders().summary_cache()
-                && let Err(error) = cache.cache_summaries(folder, summaries).await
-            {
+            let cache = service.folders().summary_cache();
+            if let Err(error) = cache.cache_summaries(folder, summaries).await {
                 tracing::debug!(
                     ?error,
                     "could not cache summaries, the next FETCH tries again"
@@ -72,10 +71,11 @@ impl SummaryBatch {
 
 impl UserSession {
     /// Answers [`Question::Summaries`](cassmail_imap::Question::Summaries).
-    pub(crate) async fn summaries(&mut self, uids: &[Uid]) -> Option<BTreeMap<Uid, Bytes>> {
-        let summaries = self.mailbox.summaries(uids).await?;
-        self.loaded_summary_bytes = summaries.values().map(Bytes::len).sum();
-        Some(summaries)
+    pub(crate) async fn summaries(&mut self, uids: &[Uid]) -> Vec<Option<Bytes>> {
+        let found = self.mailbox.summaries(uids).await.into_iter();
+        let summaries: Vec<_> = found.map(|summary| Some(summary?.0)).collect();
+        self.loaded_summary_bytes = summaries.iter().flatten().map(Bytes::len).sum();
+        summaries
     }
 
     /// Answers [`Question::CacheSummary`](cassmail_imap::Question::CacheSummary).
@@ -94,26 +94,38 @@ impl UserSession {
 }
 
 impl Mailbox {
-    /// The summaries of those of these messages that have one; none if the store caches none. A
-    /// message that is known to be unreadable has to fail, so its summary is left out.
-    pub(super) async fn summaries(&self, uids: &[Uid]) -> Option<BTreeMap<Uid, Bytes>> {
-        let cache = self.service.folders().summary_cache()?;
-        let uid_of_id: BTreeMap<MessageId, Uid> = uids
-            .iter()
-            .filter_map(|&uid| Some((self.message(uid)?.entry.id, uid)))
-            .filter(|&(id, _)| !self.session.is_unreadable(id))
+    /// For each of these messages its summary and its size, if it has a summary. A message that is
+    /// known to be unreadable has to fail, so its summary is left out.
+    pub(super) async fn summaries(&self, uids: &[Uid]) -> Vec<Option<(Bytes, u64)>> {
+        let Ok(folder) = self.selected() else {
+            return vec![None; uids.len()];
+        };
+        let readable = |message: Option<&FolderMessage>| {
+            let entry = &message?.entry;
+            (!self.session.is_unreadable(entry.id)).then_some((entry.id, entry.size))
+        };
+        let messages: Vec<_> = folder
+            .latest()
+            .get_each(uids.iter().copied())
+            .map(readable)
             .collect();
 
-        let ids = uid_of_id.keys().copied().collect();
-        let found = cache.summaries(self.selected().ok()?.key, ids).await;
-        let found = found.unwrap_or_else(|error| {
-            tracing::debug!(?error, "could not read summaries, the messages are read");
-            BTreeMap::new()
-        });
+        let ids = messages.iter().flatten().map(|&(id, _)| id).collect();
+        let cache = self.service.folders().summary_cache();
+        let found = cache
+            .summaries(folder.key, ids)
+            .await
+            .unwrap_or_else(|error| {
+                tracing::debug!(?error, "could not read summaries, the messages are read");
+                BTreeMap::new()
+            });
 
         // A command can go through thousands of summaries without ever waiting.
         tokio::task::yield_now().await;
-        let with_uid = |(id, summary)| Some((*uid_of_id.get(&id)?, summary));
-        Some(found.into_iter().filter_map(with_uid).collect())
+        let with_summary = |(id, size)| Some((found.get(&id)?.clone(), size));
+        messages
+            .into_iter()
+            .map(|message| message.and_then(with_summary))
+            .collect()
     }
 }

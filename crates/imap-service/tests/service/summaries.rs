@@ -40,32 +40,40 @@ async fn a_thousand_summaries_take_ten_writes_and_ten_reads() {
 }
 
 #[tokio::test]
-async fn a_store_without_summaries_gives_the_same_answers() {
+async fn each_store_gives_the_same_answers_from_its_summaries() {
     let folder = tempfile::tempdir().unwrap();
-    let [with_cache, without] = TestNode::on_each_store(folder.path()).await;
+    let [in_memory, embedded] = TestNode::on_each_store(folder.path()).await;
     for text in [
         message("one"),
         format!("Received: by a\r\n{}", message("two")),
     ] {
-        with_cache.deliver(&text).await;
-        without.deliver(&text).await;
+        in_memory.deliver(&text).await;
+        embedded.deliver(&text).await;
     }
 
-    for command in [
-        "SEARCH SUBJECT two",
-        "SEARCH NOT SUBJECT two",
-        "SEARCH HEADER Received a",
-        INDEX,
-        INDEX,
-        "FETCH 1:* (BODY BODY.PEEK[HEADER.FIELDS (Received)] BODY.PEEK[1])",
+    for (command, reads) in [
+        ("SEARCH SUBJECT two", 2),
+        ("SEARCH NOT SUBJECT two", 0),
+        ("SORT (REVERSE SUBJECT) UTF-8 ALL", 0),
+        ("SEARCH HEADER Received a", 2),
+        (INDEX, 2),
+        (INDEX, 0),
+        (
+            "FETCH 1:* (BODY BODY.PEEK[HEADER.FIELDS (Received)] BODY.PEEK[1])",
+            2,
+        ),
     ] {
         assert_eq!(
-            run(&with_cache, command).await,
-            run(&without, command).await
+            run(&in_memory, command).await,
+            run(&embedded, command).await
         );
-        assert_eq!(without.script.operations_of(Verb::Open), 2);
+        assert_eq!(
+            embedded.script.operations_of(Verb::Open),
+            reads,
+            "{command}"
+        );
     }
-    without.store.close().await.unwrap();
+    embedded.store.close().await.unwrap();
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@
 use std::iter::{Flatten, Peekable};
 use std::ops::Range;
 
-use cassmail_mail::{FolderView, Uid};
+use cassmail_mail::{FolderView, UidSpan};
 
 use crate::command::{CommandError, Numbering, SequenceSet};
 use crate::job::{Context, Next, ask, ask_for_view};
@@ -111,7 +111,7 @@ pub(super) fn announce(
 }
 
 fn announce_from(
-    from: Option<Uid>,
+    from: Option<UidSpan>,
     view: &FolderView,
     expunges: Expunges,
     context: &mut Context<'_>,

@@ -1,6 +1,6 @@
 //! SELECT, EXAMINE and STATUS (RFC 3501 6.3.1, 6.3.2, 6.3.10), and UNSELECT (RFC 3691 2).
 
-use cassmail_mail::{FolderMessage, FolderName, FolderView, SystemFlag};
+use cassmail_mail::{FolderMessage, FolderName, FolderView};
 
 use super::messages;
 use crate::command::{Access, NameArgument, StatusItem};
@@ -51,13 +51,12 @@ pub(super) fn write_status(
     view: &FolderView,
     context: &mut Context<'_>,
 ) {
-    let messages = view.messages();
     let value = |item| match item {
-        StatusItem::Messages => messages.len() as u64,
+        StatusItem::Messages => view.messages().len() as u64,
         StatusItem::Recent => 0,
         StatusItem::UidNext => view.uid_next().get().into(),
         StatusItem::UidValidity => view.validity().0.get().into(),
-        StatusItem::Unseen => messages.iter().filter(|message| is_unseen(message)).count() as u64,
+        StatusItem::Unseen => view.unseen() as u64,
         // RFC 7889 3.2 in a LIST.
         StatusItem::AppendLimit => context.options.max_message_size,
     };
@@ -78,7 +77,7 @@ fn forget_selection(context: &mut Context<'_>) {
 
 fn describe(view: &FolderView, output: &mut Output<'_>) {
     output.line("* 0 RECENT");
-    if let Some(position) = view.messages().iter().position(is_unseen) {
+    if let Some(position) = view.messages().iter().position(FolderMessage::is_unseen) {
         let number = number_of(position);
         output.line(format_args!("* OK [UNSEEN {number}] first unseen message"));
     }
@@ -87,8 +86,4 @@ fn describe(view: &FolderView, output: &mut Output<'_>) {
     let uid_next = view.uid_next();
     output.line(format_args!("* OK [UIDVALIDITY {validity}] UIDs are valid"));
     output.line(format_args!("* OK [UIDNEXT {uid_next}] predicted next UID"));
-}
-
-fn is_unseen(message: &FolderMessage) -> bool {
-    !message.attributes.flags.has(SystemFlag::Seen)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_headers::mime::{SearchFindings, SearchTerms, Summary, TextSearch};
+use cassmail_headers::mime::{SearchFindings, SearchTerms, ShortHeader, TextSearch};
 use cassmail_imap::Refusal::{self, FolderExists, NoSuchFolder};
 use cassmail_imap::{
     Answer, Appended, CopiedPortion, FolderChange, LoginRefusal, Question, QuotaState, ReadRefusal,
@@ -41,7 +41,7 @@ pub(crate) struct World {
     /// Maximum number of messages that one question copies or searches.
     pub(crate) portion_size: usize,
     pub(crate) quota: QuotaState,
-    /// None for a store that caches no summaries.
+    /// None for a store that loses every summary.
     pub(crate) summaries: Option<BTreeMap<Uid, Bytes>>,
     /// The number of questions that needed the text of a message.
     pub(crate) reads: usize,
@@ -70,7 +70,7 @@ impl World {
     pub(crate) fn remove(&mut self, uids: &[Uid]) {
         let ids: BTreeSet<_> = uids.iter().map(|&uid| id_of(uid)).collect();
         let uid_next = self.view.uid_next();
-        Arc::make_mut(&mut self.view).update(uid_next, Some(&|id| !ids.contains(&id)), Vec::new());
+        Arc::make_mut(&mut self.view).update(uid_next, &ids, Vec::new());
     }
 
     /// Returns the messages as they were before.
@@ -82,7 +82,7 @@ impl World {
         }
 
         let uid_next = self.view.uid_next();
-        Arc::make_mut(&mut self.view).update(uid_next, None, after);
+        Arc::make_mut(&mut self.view).update(uid_next, &BTreeSet::new(), after);
         before
     }
 
@@ -131,8 +131,9 @@ impl World {
             Question::Read(uid, offset) => Answer::Piece(self.read(uid, offset)),
             Question::Summaries(uids) => Answer::Summaries(self.summaries_of(&uids)),
             Question::CacheSummary(uid, summary) => {
-                let summaries = self.summaries.as_mut().expect("a summary without a cache");
-                summaries.insert(uid, summary.bytes.into());
+                if let Some(summaries) = &mut self.summaries {
+                    summaries.insert(uid, summary.bytes.into());
+                }
                 Answer::Done
             }
             Question::SearchSummaries(uids, terms) => {
@@ -205,7 +206,11 @@ impl World {
         };
 
         self.texts.insert(uid, text);
-        Arc::make_mut(&mut self.view).update(uid.successor().unwrap(), None, vec![message]);
+        Arc::make_mut(&mut self.view).update(
+            uid.successor().unwrap(),
+            &BTreeSet::new(),
+            vec![message],
+        );
         uid
     }
 
@@ -222,23 +227,18 @@ impl World {
         Ok(rest.slice(..rest.len().min(self.piece_size)))
     }
 
-    fn summaries_of(&self, uids: &[Uid]) -> Option<BTreeMap<Uid, Bytes>> {
-        let mut summaries = self.summaries.clone()?;
-        summaries.retain(|uid, _| uids.contains(uid));
-        Some(summaries)
+    fn summaries_of(&self, uids: &[Uid]) -> Vec<Option<Bytes>> {
+        let summary = |uid| self.summaries.as_ref()?.get(uid).cloned();
+        uids.iter().map(summary).collect()
     }
 
-    fn search_summaries(
-        &self,
-        uids: &[Uid],
-        terms: &SearchTerms,
-    ) -> Option<BTreeMap<Uid, SearchFindings>> {
-        let search = |(uid, bytes): (Uid, Bytes)| {
-            let summary = Summary::decode(&bytes, self.view.get(uid)?.entry.size)?;
-            Some((uid, summary.header?.search(terms)))
+    fn search_summaries(&self, uids: &[Uid], terms: &SearchTerms) -> Vec<Option<SearchFindings>> {
+        let search = |uid: &Uid| {
+            let bytes = self.summaries.as_ref()?.get(uid)?;
+            let header = ShortHeader::of_summary(bytes, self.view.get(*uid)?.entry.size)?;
+            Some(header.search(terms))
         };
-        let summaries = self.summaries_of(uids)?;
-        Some(summaries.into_iter().filter_map(search).collect())
+        uids.iter().map(search).collect()
     }
 
     fn search(&self, uid: Uid, terms: &SearchTerms) -> Option<SearchFindings> {

@@ -216,6 +216,7 @@ pub(crate) async fn open(
 ) -> Outcome<Cassandra> {
     let options = Options {
         keyring: keyring.clone(),
+        folder_cache: settings.imap.cache_size.0,
         ..options(settings, Some(ids)).await?
     };
     match Cassandra::open(&options).await {

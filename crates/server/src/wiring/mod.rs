@@ -136,6 +136,7 @@ fn embedded_options(settings: &Settings) -> EmbeddedOptions {
             cassmail_config::Codec::None => cassmail_store_embedded::Codec::Plain,
         },
         listing_cache: embedded.listing_cache.0,
+        folder_cache: settings.imap.cache_size.0,
         trace_size: settings.trace.size.0,
         ..EmbeddedOptions::new(&settings.identity.data_dir)
     }

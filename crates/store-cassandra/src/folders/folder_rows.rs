@@ -37,10 +37,8 @@ impl ViewChange {
     }
 
     pub(super) fn apply(self, view: &mut FolderView, uid_next: Uid) {
-        let stays = |id| !self.withdrawn.contains(&id);
-        let stays: Option<&dyn Fn(MessageId) -> bool> =
-            (!self.withdrawn.is_empty()).then_some(&stays);
-        view.update(uid_next, stays, self.written.into_values().collect());
+        let written = self.written.into_values().collect();
+        view.update(uid_next, &self.withdrawn, written);
     }
 }
 

@@ -65,7 +65,6 @@ use crate::rows::bigint;
 const RETRY_WAKE_DELAY: Duration = Duration::from_secs(30);
 
 /// What a process keeps in memory for IMAP.
-#[derive(Default)]
 pub(crate) struct FolderState {
     epochs: Epochs,
     degradation: Degradation,
@@ -78,6 +77,19 @@ pub(crate) struct FolderState {
 }
 
 impl FolderState {
+    /// `cache_size` is the memory for the views of closed folders, in bytes.
+    pub(crate) fn new(cache_size: u64) -> Self {
+        Self {
+            epochs: Epochs::default(),
+            degradation: Degradation::default(),
+            claim_permits: ClaimPermits::default(),
+            views: ViewCache::with_capacity(cache_size),
+            hints: Hints::default(),
+            seen_healings: AtomicI64::new(0),
+            whole_listings: AtomicU64::new(0),
+        }
+    }
+
     pub(crate) fn whole_listings(&self) -> u64 {
         self.whole_listings.load(Ordering::Relaxed)
     }
@@ -208,8 +220,8 @@ impl MailFolders for Cassandra {
         })
     }
 
-    fn summary_cache(&self) -> Option<&dyn SummaryCache> {
-        Some(self)
+    fn summary_cache(&self) -> &dyn SummaryCache {
+        self
     }
 
     fn removal_notices(&self) -> Option<&dyn RemovalNotices> {

@@ -6,16 +6,13 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use cassmail_mail::{FolderKey, FolderView, MessageId, Moment};
-use cassmail_store::folders::{ChangeSignal, ChangeSignals, UidEpoch};
+use cassmail_store::folders::{CacheBudget, ChangeSignal, ChangeSignals, UidEpoch};
 use parking_lot::Mutex;
 
 use super::folder_rows::FolderRows;
 use super::freshness::{Baseline, RECHECK_INTERVAL, Staleness};
 use super::hints::ShortKey;
 use crate::mail::listing::MessageLocation;
-
-/// Maximum size of the views of folders that no session has open, in bytes.
-const MAX_CLOSED_SIZE: usize = 256 * 1024 * 1024;
 
 /// What a folder and each of its messages take in the cache, roughly, besides keywords.
 const FOLDER_SIZE: usize = 4096;
@@ -46,17 +43,13 @@ pub(super) struct Progress {
     pub(super) last_success: u64,
 }
 
-#[derive(Default)]
 pub(super) struct ViewCache(Mutex<Folders>);
 
-#[derive(Default)]
 struct Folders {
     open: BTreeMap<FolderKey, OpenEntry>,
-    closed: BTreeMap<FolderKey, ClosedEntry>,
-    /// The closed folders in the order of eviction.
-    order: BTreeMap<u64, FolderKey>,
-    next_turn: u64,
-    closed_size: usize,
+    closed: BTreeMap<FolderKey, Arc<SharedFolder>>,
+    /// Counts the closed folders.
+    budget: CacheBudget,
 }
 
 struct OpenEntry {
@@ -65,12 +58,6 @@ struct OpenEntry {
     signals: ChangeSignals,
     /// When its sessions are woken even without a hint.
     wake_at: Moment,
-}
-
-struct ClosedEntry {
-    folder: Arc<SharedFolder>,
-    turn: u64,
-    size: usize,
 }
 
 impl SharedFolder {
@@ -102,6 +89,15 @@ impl SharedFolder {
 }
 
 impl ViewCache {
+    /// An empty cache, which keeps at most `capacity` bytes of closed folders.
+    pub(super) fn with_capacity(capacity: u64) -> Self {
+        Self(Mutex::new(Folders {
+            open: BTreeMap::new(),
+            closed: BTreeMap::new(),
+            budget: CacheBudget::new(capacity),
+        }))
+    }
+
     /// Opens a folder for one more session, which has to [close](Self::close) it. A view of another
     /// epoch is replaced; its sessions are woken, and their next refresh fails.
     pub(super) fn open(
@@ -165,8 +161,8 @@ impl ViewCache {
         if let Some(entry) = folders.open.get(&key) {
             entry.folder.staleness.lock().buckets.extend(buckets);
             entry.signals.raise();
-        } else if let Some(entry) = folders.closed.get(&key) {
-            entry.folder.staleness.lock().buckets.extend(buckets);
+        } else if let Some(folder) = folders.closed.get(&key) {
+            folder.staleness.lock().buckets.extend(buckets);
         }
     }
 
@@ -219,8 +215,8 @@ impl ViewCache {
         };
 
         let folders = &mut *self.0.lock();
-        for entry in folders.closed.values() {
-            is_brought_forward(&entry.folder);
+        for folder in folders.closed.values() {
+            is_brought_forward(folder);
         }
         for entry in folders.open.values_mut() {
             if is_brought_forward(&entry.folder) {
@@ -233,28 +229,16 @@ impl ViewCache {
 impl Folders {
     /// Keeps a closed folder; those that were closed longest ago make room.
     fn keep(&mut self, folder: Arc<SharedFolder>, size: usize) {
-        if size > MAX_CLOSED_SIZE {
-            return;
+        self.budget.charge(folder.key, size);
+        self.closed.insert(folder.key, folder);
+        while let Some(key) = self.budget.evict() {
+            self.closed.remove(&key);
         }
-        while self.closed_size + size > MAX_CLOSED_SIZE
-            && let Some((_, &oldest)) = self.order.first_key_value()
-        {
-            self.evict(oldest);
-        }
-
-        let turn = self.next_turn;
-        self.next_turn += 1;
-        self.closed_size += size;
-        self.order.insert(turn, folder.key);
-        self.closed
-            .insert(folder.key, ClosedEntry { folder, turn, size });
     }
 
     fn evict(&mut self, key: FolderKey) -> Option<Arc<SharedFolder>> {
-        let entry = self.closed.remove(&key)?;
-        self.order.remove(&entry.turn);
-        self.closed_size -= entry.size;
-        Some(entry.folder)
+        self.budget.release(key);
+        self.closed.remove(&key)
     }
 }
 
@@ -271,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_closed_view_is_used_again_only_in_its_epoch() {
-        let cache = ViewCache::default();
+        let cache = ViewCache::with_capacity(1 << 20);
         let (first, _) = cache.open(key(1), EPOCH, NOW, NOW);
         cache.close(&first);
 
@@ -286,18 +270,12 @@ mod tests {
 
     #[test]
     fn the_view_that_was_closed_first_makes_room() {
-        let mut folders = Folders::default();
+        let cache = ViewCache::with_capacity(2 * FOLDER_SIZE as u64);
         for number in 1..=3 {
-            folders.keep(
-                SharedFolder::new(key(number), EPOCH, NOW),
-                MAX_CLOSED_SIZE / 2,
-            );
+            let (folder, _) = cache.open(key(number), EPOCH, NOW, NOW);
+            cache.close(&folder);
         }
-        folders.keep(SharedFolder::new(key(4), EPOCH, NOW), MAX_CLOSED_SIZE + 1);
 
-        assert_eq!(
-            folders.closed.into_keys().collect::<Vec<_>>(),
-            [key(2), key(3)]
-        );
+        assert!(cache.0.lock().closed.keys().eq(&[key(2), key(3)]));
     }
 }

@@ -8,13 +8,16 @@
 //! | when does UIDVALIDITY change? | `epoch.rs` |
 //! | when does a message get its UID? | `refresh.rs` |
 //! | how does a session learn of a change? | `open_folders.rs` |
+//! | why does a list of subjects read no bodies? | `summaries.rs` |
 //! | how do UIDs move between stores? | `uid_lists.rs` |
 
+mod changed_rows;
 mod epoch;
 mod open_folders;
 pub(crate) mod ownership;
 mod refresh;
 mod row_copies;
+mod summaries;
 mod uid_lists;
 
 use std::sync::Arc;
@@ -23,15 +26,15 @@ use std::task::{Context, Poll};
 use cassmail_mail::{
     AccountId, Attributes, FlagChange, FolderKey, FolderView, MessageId, UnixTime,
 };
-use cassmail_store::folders::{ChangeSignal, MailFolders, OpenFolder, RowCopies, UidEpoch};
+use cassmail_store::folders::{
+    ChangeSignal, MailFolders, OpenFolder, RowCopies, SummaryCache, UidEpoch,
+};
 use cassmail_store::{ErrorKind, StoreError, StoreFuture, Timeout};
 
 pub(crate) use self::epoch::with_ended_epoch;
 pub(crate) use self::open_folders::OpenFolders;
 use self::open_folders::SharedFolder;
 use self::ownership::{folder_exists, ownership_rows};
-use self::refresh::REFRESH;
-use self::uid_lists::chosen_validity;
 use crate::Embedded;
 use crate::format::Format;
 use crate::maildrop_row::MaildropRow;
@@ -82,8 +85,7 @@ impl MailFolders for Embedded {
 
     fn open_folder(&self, folder: FolderKey) -> StoreFuture<'_, Box<dyn OpenFolder>> {
         Box::pin(async move {
-            let chosen = chosen_validity(&*self.shared.snapshot(REFRESH)?, REFRESH, folder)?;
-            let (folder, signal) = self.shared.open_folders.open(folder, chosen)?;
+            let (folder, signal) = self.shared.open_folders.open(folder)?;
             let open = SessionFolder {
                 shared: Arc::clone(&self.shared),
                 folder,
@@ -165,6 +167,10 @@ impl MailFolders for Embedded {
             Ok(row.attributes)
         })
     }
+
+    fn summary_cache(&self) -> &dyn SummaryCache {
+        self
+    }
 }
 
 /// A folder as one session has it open.
@@ -194,7 +200,7 @@ impl OpenFolder for SessionFolder {
 
 impl Drop for SessionFolder {
     fn drop(&mut self) {
-        self.shared.open_folders.close(self.folder.key);
+        self.shared.open_folders.close(&self.folder);
     }
 }
 
@@ -268,6 +274,7 @@ mod tests {
         row.pop();
         let damage = move |group: &mut Group<'_>| {
             group.batch.put(maildrop_key(inbox, id), row);
+            group.note_unknown_change(inbox);
             Ok(())
         };
         test.store.shared.change("damage", 0, damage).await.unwrap();

@@ -9,11 +9,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cassmail_mail::{FolderKey, FolderMessage, MessageId, Uid};
+use cassmail_store::folders::ChosenValidity;
 use cassmail_store::{ErrorKind, Reason, StoreError, StoreResult};
 
 use super::MAX_UPDATES_PER_STEP;
-use super::open_folders::{ChangedRows, RowIds, SharedFolder, keep_changes, take_changes};
+use super::changed_rows::{ChangedRows, RowIds};
+use super::open_folders::{SharedFolder, keep_changes, take_changes};
 use super::ownership::folder_exists;
+use super::uid_lists::chosen_validity;
 use crate::decode::Decoder;
 use crate::index::{RowKey, Snapshot, Space, go_on_while};
 use crate::maildrop_row::MaildropRow;
@@ -62,35 +65,63 @@ async fn read_changes(
     let mut view = folder.view.lock();
     let view = Arc::make_mut(&mut view);
     match rows.outdated {
-        None => view.update(rows.uid_next, Some(&|_| false), rows.numbered),
-        Some(ids) if ids.is_empty() => view.update(rows.uid_next, None, rows.numbered),
-        Some(ids) => view.update(rows.uid_next, Some(&|id| !ids.contains(&id)), rows.numbered),
+        Outdated::Messages(ids) => view.update(rows.uid_next, &ids, rows.numbered),
+        Outdated::All(chosen) => {
+            view.set_validity(folder.numbering.epoch.validity_of(folder.key, chosen));
+            view.replace(rows.uid_next, rows.numbered);
+        }
     }
     Ok(rows.unnumbered)
 }
 
 /// Gives the next UIDs to those of the messages that are still listed without one.
 async fn number(shared: &Shared, folder: &SharedFolder, ids: Vec<MessageId>) -> StoreResult<()> {
-    const NO_UID_LEFT: StepError = StepError::Refused(ErrorKind::Unavailable(Reason::Engine));
     let key = folder.key;
-    let lowest_new_uid = folder.lowest_new_uid;
+    let lowest_new_uid = folder.numbering.lowest_new_uid;
     let size = size_of_val(ids.as_slice());
 
     let step = move |group: &mut Group<'_>| {
-        let mut next = stored_uid_next(group, key)?.max(lowest_new_uid);
+        let mut counter = UidCounter::read(group, key, lowest_new_uid)?;
         group.update_listed(key, &ids, |row| {
             if row.uid.is_none() {
-                row.uid = Some(next);
-                next = next.successor().ok_or(NO_UID_LEFT)?;
+                row.uid = Some(counter.take()?);
             }
             Ok(())
         })?;
 
-        let value = next.get().to_be_bytes().to_vec();
-        group.batch.put(uid_next_key(key), value);
+        counter.store(group);
         Ok(())
     };
     shared.change(NUMBER, size, step).await
+}
+
+/// Gives the UIDs of one folder within one step of the writer.
+pub(super) struct UidCounter {
+    folder: FolderKey,
+    next: Uid,
+}
+
+impl UidCounter {
+    pub(super) fn read(
+        group: &Group<'_>,
+        folder: FolderKey,
+        lowest_new_uid: Uid,
+    ) -> Result<Self, StepError> {
+        let next = stored_uid_next(group, folder)?.max(lowest_new_uid);
+        Ok(Self { folder, next })
+    }
+
+    pub(super) fn take(&mut self) -> Result<Uid, StepError> {
+        const NO_UID_LEFT: StepError = StepError::Refused(ErrorKind::Unavailable(Reason::Engine));
+        let successor = self.next.successor().ok_or(NO_UID_LEFT)?;
+        Ok(std::mem::replace(&mut self.next, successor))
+    }
+
+    /// Has to end the step.
+    pub(super) fn store(self, group: &mut Group<'_>) {
+        let value = self.next.get().to_be_bytes().to_vec();
+        group.batch.put(uid_next_key(self.folder), value);
+    }
 }
 
 /// The next UID of a folder. Fails if the folder does not exist.
@@ -113,27 +144,32 @@ struct FolderRows {
     uid_next: Uid,
     numbered: Vec<FolderMessage>,
     unnumbered: Vec<MessageId>,
-    /// The messages that have to leave the view; none if these rows replace all.
-    outdated: Option<BTreeSet<MessageId>>,
+    outdated: Outdated,
+}
+
+/// What has to leave a view.
+enum Outdated {
+    Messages(BTreeSet<MessageId>),
+    /// All messages, and the UIDVALIDITY, for which this one was chosen.
+    All(Option<ChosenValidity>),
 }
 
 impl FolderRows {
     /// Reads the rows of some messages.
     fn of(snapshot: &dyn Snapshot, folder: FolderKey, ids: RowIds) -> StoreResult<Self> {
-        let mut rows = Self::begin(snapshot, folder)?;
+        let mut rows = Self::begin(snapshot, folder, Outdated::Messages(ids.removed))?;
         for id in ids.written {
             if let Some(value) = get(snapshot, &maildrop_key(folder, id))? {
                 rows.push(id, &value).ok_or_else(|| damaged_row(REFRESH))?;
             }
         }
-
-        rows.outdated = Some(ids.removed);
         Ok(rows)
     }
 
     /// Reads all rows: the first ones directly, the others in a thread that may block.
     async fn all(snapshot: Arc<dyn Snapshot>, folder: FolderKey) -> StoreResult<Self> {
-        let mut rows = Self::begin(&*snapshot, folder)?;
+        let chosen = chosen_validity(&*snapshot, REFRESH, folder)?;
+        let mut rows = Self::begin(&*snapshot, folder, Outdated::All(chosen))?;
         let Some(last) = rows.scan(&*snapshot, folder, None, MAX_DIRECTLY_LISTED)? else {
             return Ok(rows);
         };
@@ -147,7 +183,7 @@ impl FolderRows {
     }
 
     /// Fails if the folder does not exist: a client would take an empty view for removed mail.
-    fn begin(snapshot: &dyn Snapshot, folder: FolderKey) -> StoreResult<Self> {
+    fn begin(snapshot: &dyn Snapshot, folder: FolderKey, outdated: Outdated) -> StoreResult<Self> {
         if !folder_exists(snapshot, folder).map_err(|error| unreadable(REFRESH, error))? {
             return Err(StoreError::new(ErrorKind::Missing, REFRESH));
         }
@@ -157,7 +193,7 @@ impl FolderRows {
             uid_next: decode_uid_next(uid_next.as_deref()).ok_or_else(|| damaged_row(REFRESH))?,
             numbered: Vec::new(),
             unnumbered: Vec::new(),
-            outdated: None,
+            outdated,
         })
     }
 

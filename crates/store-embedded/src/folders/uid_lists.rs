@@ -53,13 +53,10 @@ impl UidLists for Embedded {
                 return Err(StepError::MISSING);
             }
             group.batch.put(validity_key(folder), encode(chosen));
+            group.note_unknown_change(folder);
             Ok(())
         };
-        Box::pin(async move {
-            self.shared.change("set the UIDVALIDITY", 0, step).await?;
-            self.shared.open_folders.set_validity(folder, chosen);
-            Ok(())
-        })
+        Box::pin(self.shared.change("set the UIDVALIDITY", 0, step))
     }
 }
 
@@ -77,6 +74,7 @@ fn adopt(group: &mut Group<'_>, folder: FolderKey, adopted: &AdoptedUids) -> Res
 
     let uid_next = adopted.uid_next.get().to_be_bytes().to_vec();
     group.batch.put(uid_next_key(folder), uid_next);
+    group.note_unknown_change(folder);
     Ok(())
 }
 

@@ -30,6 +30,9 @@ use crate::{Codec, Embedded, OpenError, Options};
 
 pub(super) const SEGMENT_SIZE: u64 = 6 * 1024;
 const CHUNK_SIZE: usize = 1024;
+
+/// Room for about two closed folders.
+const FOLDER_CACHE_SIZE: u64 = 7 * 1024;
 /// Bytes for a few listings, so that some are evicted and some are too large.
 const LISTING_CACHE_SIZE: u64 = 4 * 1024;
 const STORE: StoreId = StoreId([5; 16]);
@@ -77,6 +80,7 @@ impl SimulatedMachine {
             segment_size: SEGMENT_SIZE,
             low_water: 2 * SEGMENT_SIZE,
             listing_cache: LISTING_CACHE_SIZE,
+            folder_cache: FOLDER_CACHE_SIZE,
             cleaning_step: 2000,
             codec: Codec::Lz4,
             ..Options::small("")

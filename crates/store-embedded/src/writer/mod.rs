@@ -267,6 +267,7 @@ impl Writer {
                 ballast.reserve_if_plenty(&*self.shared.disk);
             }
             self.shared.check_free_space();
+            self.shared.open_folders.drop_summaries_without_key();
             self.remove_dead_segments()?;
             self.shared.set_busy(self.more);
             self.shared.maintained.send_replace(());

@@ -10,6 +10,7 @@ mod damage;
 mod encryption;
 mod erasure;
 mod folder;
+mod folder_cache;
 mod format_backup;
 mod imap_format;
 mod index;
@@ -110,3 +111,4 @@ impl Subject for FolderStore {
 
 contract_tests!(FolderStore, with_folders);
 encrypted_contract_tests!(FolderStore, with_folders);
+cassmail_store_contract::summary_contract_tests!(FolderStore);

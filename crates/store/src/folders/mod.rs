@@ -4,6 +4,7 @@
 //! and POP3 pay nothing for IMAP. Messages are added and removed by the verbs of
 //! [`Maildrops`](crate::Maildrops) and [`Trash`](crate::trash::Trash).
 
+mod cache_budget;
 mod change_signal;
 mod epoch;
 mod flags;
@@ -21,6 +22,7 @@ use cassmail_mail::{
     AccountId, Attributes, FlagChange, FolderKey, FolderView, MessageId, Uid, UnixTime,
 };
 
+pub use self::cache_budget::{CacheBudget, DEFAULT_CACHE_SIZE};
 pub use self::change_signal::{ChangeSignal, ChangeSignals};
 pub use self::epoch::UidEpoch;
 pub use self::flags::replace_flags;
@@ -98,10 +100,8 @@ pub trait MailFolders: UidLists {
     /// *Errors*: `Missing` when the folder has no such message. *Cancel*: harmless.
     fn attributes(&self, folder: FolderKey, id: MessageId) -> StoreFuture<'_, Attributes>;
 
-    /// The cache of summaries; none if the store reads its bodies fast enough.
-    fn summary_cache(&self) -> Option<&dyn SummaryCache> {
-        None
-    }
+    /// The cache of summaries.
+    fn summary_cache(&self) -> &dyn SummaryCache;
 
     /// The notices of removals; none if only one process uses the store.
     fn removal_notices(&self) -> Option<&dyn RemovalNotices> {

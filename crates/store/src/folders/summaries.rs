@@ -1,4 +1,4 @@
-//! A cache of summaries, for a store in which reading a body is expensive.
+//! A cache of summaries, which spare lists of messages the reads of their bodies.
 //!
 //! A summary has the main fields of a header and the MIME structure. For a store it is only bytes,
 //! which are as secret as the body.
@@ -41,7 +41,7 @@ pub trait SummaryCache: Send + Sync {
 
     /// Caches summaries of messages of a folder that the caller has open.
     ///
-    /// *Promise*: each is encrypted with the key of its body, and removed with its message. IDs
+    /// *Promise*: each is removed with its message, and on a disk encrypted with its key. IDs
     /// that are not listed are no error. *Retry*: harmless. *Crash*: each summary is cached or not.
     /// *Cancel*: as a crash.
     fn cache_summaries(&self, folder: FolderKey, summaries: Vec<NewSummary>)

@@ -100,8 +100,8 @@ impl MailFolders for MemoryStore {
         })
     }
 
-    fn summary_cache(&self) -> Option<&dyn SummaryCache> {
-        Some(self)
+    fn summary_cache(&self) -> &dyn SummaryCache {
+        self
     }
 }
 
@@ -180,7 +180,7 @@ impl StoredData {
         });
         let view = Arc::make_mut(&mut numbered.view);
         view.set_validity(validity);
-        view.update(uid_next, Some(&|_| false), messages);
+        view.replace(uid_next, messages);
         Ok(numbered)
     }
 }

@@ -1,6 +1,6 @@
 //! A small mail folder in memory, for the handler of an IMAP session.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl Folder {
 
         // Gaps keep UIDs apart from sequence numbers.
         let uid_next = Uid::new(uid.get() + 1 + uid.get() % 2).expect("a small number");
-        Arc::make_mut(&mut self.view).update(uid_next, None, vec![message.clone()]);
+        Arc::make_mut(&mut self.view).update(uid_next, &BTreeSet::new(), vec![message.clone()]);
         self.texts.insert(uid, text);
         Ok(message)
     }
@@ -86,7 +86,7 @@ impl Folder {
         after.attributes.flags = change.apply(&before.attributes.flags);
 
         let uid_next = self.view.uid_next();
-        Arc::make_mut(&mut self.view).update(uid_next, None, vec![after]);
+        Arc::make_mut(&mut self.view).update(uid_next, &BTreeSet::new(), vec![after]);
         Some(before)
     }
 
@@ -96,7 +96,7 @@ impl Folder {
         };
 
         let uid_next = self.view.uid_next();
-        Arc::make_mut(&mut self.view).update(uid_next, Some(&|id| id != removed), Vec::new());
+        Arc::make_mut(&mut self.view).update(uid_next, &[removed].into(), Vec::new());
         self.texts.remove(&uid);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cassmail_headers::mime::{SearchFindings, SearchTerms, Summary, TextSearch};
+use cassmail_headers::mime::{SearchFindings, SearchTerms, ShortHeader, TextSearch};
 use cassmail_imap::{
     Answer, Appended, ClearTextLogin, CopiedPortion, FolderChange, LoginRefusal, Options, Question,
     QuotaResource, QuotaState, ReadRefusal, Refusal, Session, TlsOffer, UidPair, Upload,
@@ -250,13 +250,13 @@ impl ImapWorld {
             })),
             Question::Read(uid, offset) => Answer::Piece(self.read(uid, offset)),
             Question::CloseMessage => Answer::Done,
-            Question::Summaries(uids) => Answer::Summaries(Some(self.summaries_of(&uids))),
+            Question::Summaries(uids) => Answer::Summaries(self.summaries_of(&uids)),
             Question::CacheSummary(uid, summary) => {
                 self.summaries.insert(uid, summary.bytes.into());
                 Answer::Done
             }
             Question::SearchSummaries(uids, terms) => {
-                Answer::SummariesSearched(Some(self.search_summaries(&uids, &terms)))
+                Answer::SummariesSearched(self.search_summaries(&uids, &terms))
             }
             Question::SearchText(uids, terms) => Answer::Searched(self.search(&uids, &terms)),
 
@@ -326,21 +326,18 @@ impl ImapWorld {
         Ok(text.slice(start..text.len().min(start + text.len().div_ceil(pieces))))
     }
 
-    fn summaries_of(&self, uids: &[Uid]) -> BTreeMap<Uid, Bytes> {
-        let with_summary = |uid: &Uid| Some((*uid, self.summaries.get(uid)?.clone()));
-        uids.iter().filter_map(with_summary).collect()
+    fn summaries_of(&self, uids: &[Uid]) -> Vec<Option<Bytes>> {
+        let summary = |uid| self.summaries.get(uid).cloned();
+        uids.iter().map(summary).collect()
     }
 
-    fn search_summaries(&self, uids: &[Uid], terms: &SearchTerms) -> BTreeMap<Uid, SearchFindings> {
-        let search = |(uid, bytes): (Uid, Bytes)| {
-            let size = self.folder.text(uid)?.len() as u64;
-            let summary = Summary::decode(&bytes, size).expect("a valid summary");
-            Some((uid, summary.header?.search(terms)))
+    fn search_summaries(&self, uids: &[Uid], terms: &SearchTerms) -> Vec<Option<SearchFindings>> {
+        let search = |uid: &Uid| {
+            let size = self.folder.text(*uid)?.len() as u64;
+            let header = ShortHeader::of_summary(self.summaries.get(uid)?, size);
+            Some(header.expect("a valid summary").search(terms))
         };
-        self.summaries_of(uids)
-            .into_iter()
-            .filter_map(search)
-            .collect()
+        uids.iter().map(search).collect()
     }
 
     /// Searches two messages at a time, so that a command needs several questions.

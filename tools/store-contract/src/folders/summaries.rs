@@ -1,12 +1,11 @@
-//! Tests of the cache of summaries, for stores that have one.
+//! Tests of the cache of summaries.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cassmail_mail::{AccountId, MessageId, UnixTime};
-use cassmail_store::Store;
 use cassmail_store::encryption::BodyKey;
-use cassmail_store::folders::{MAX_SUMMARY_SIZE, NewSummary, SummaryCache};
+use cassmail_store::folders::{MAX_SUMMARY_SIZE, NewSummary};
 use cassmail_store::trash::TrashTimes;
 
 use super::folders;
@@ -29,20 +28,19 @@ impl Fixture {
 
     async fn cache_summaries(&self, account: AccountId, summaries: Vec<NewSummary>) {
         let store = self.store();
-        let written = cache(&*store).cache_summaries(account.inbox(), summaries);
+        let written = folders(&*store)
+            .summary_cache()
+            .cache_summaries(account.inbox(), summaries);
         written.await.expect("cached summaries");
     }
 
     async fn summaries(&self, account: AccountId, ids: &[MessageId]) -> BTreeMap<MessageId, Bytes> {
         let store = self.store();
-        let read = cache(&*store).summaries(account.inbox(), ids.to_vec());
+        let read = folders(&*store)
+            .summary_cache()
+            .summaries(account.inbox(), ids.to_vec());
         read.await.expect("summaries")
     }
-}
-
-fn cache(store: &dyn Store) -> &dyn SummaryCache {
-    let cache = folders(store).summary_cache();
-    cache.expect("a store that caches summaries")
 }
 
 /// SummaryCache::summaries; BodyReader::key.

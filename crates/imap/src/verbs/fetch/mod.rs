@@ -82,11 +82,10 @@ fn after_failure(items: &FetchItems) -> fn(Refusal) -> Next {
 
 impl Fetch {
     fn begin_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
-        let known = &context.state.known;
-        let message_at = |position| view.get(known.get(position)?.uid).cloned();
-        let portion = self.positions.by_ref().take(PORTION_SIZE);
+        let positions = self.positions.by_ref().take(PORTION_SIZE);
+        let portion = context.state.known.in_view(positions, view).into_iter();
         self.portion = portion
-            .map(|position| (position, message_at(position)))
+            .map(|(position, message)| (position, message.cloned()))
             .collect();
 
         self.next_message(context)

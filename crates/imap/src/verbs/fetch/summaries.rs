@@ -1,6 +1,6 @@
 //! The cached summaries of the messages that a FETCH is about to answer.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use cassmail_headers::mime::{Extent, ShortHeader, Summary};
@@ -12,10 +12,11 @@ use crate::question::MAX_SUMMARIES;
 
 /// What a FETCH knows of the cache.
 pub(super) enum Summaries {
-    /// The store caches none, or they would spare this command no read.
+    /// They would spare this command no read.
     Unused,
-    /// The messages that the handler was asked for, each with its summary if it has one.
-    Loaded(BTreeMap<Uid, Option<Bytes>>),
+    /// The messages that the handler was asked for, in their order, each with its summary if it
+    /// has one.
+    Loaded(VecDeque<(Uid, Option<Bytes>)>),
 }
 
 impl Summaries {
@@ -29,19 +30,15 @@ impl Summaries {
         };
 
         if is_useful {
-            Self::Loaded(BTreeMap::new())
+            Self::Loaded(VecDeque::new())
         } else {
             Self::Unused
         }
     }
 
     /// The result of [`Question::Summaries`](crate::Question::Summaries) for these messages.
-    pub(super) fn answered(uids: Vec<Uid>, found: Option<BTreeMap<Uid, Bytes>>) -> Self {
-        let Some(mut found) = found else {
-            return Self::Unused;
-        };
-        let with_summary = |uid| (uid, found.remove(&uid));
-        Self::Loaded(uids.into_iter().map(with_summary).collect())
+    pub(super) fn answered(uids: Vec<Uid>, found: Vec<Option<Bytes>>) -> Self {
+        Self::Loaded(uids.into_iter().zip(found).collect())
     }
 
     pub(super) fn is_used(&self) -> bool {
@@ -50,7 +47,10 @@ impl Summaries {
 
     /// The messages to ask for before `uid` is answered; none if no question is needed.
     pub(super) fn to_load(&self, uid: Uid, later: impl Iterator<Item = Uid>) -> Option<Vec<Uid>> {
-        let is_needed = matches!(self, Self::Loaded(loaded) if !loaded.contains_key(&uid));
+        let Self::Loaded(loaded) = self else {
+            return None;
+        };
+        let is_needed = loaded.iter().all(|(other, _)| *other != uid);
         is_needed.then(|| [uid].into_iter().chain(later).take(MAX_SUMMARIES).collect())
     }
 
@@ -59,7 +59,8 @@ impl Summaries {
         let Self::Loaded(loaded) = self else {
             return None;
         };
-        let bytes = loaded.remove(&message.uid)??;
-        Summary::decode(&bytes, message.entry.size)
+        let (_, bytes) =
+            std::iter::from_fn(|| loaded.pop_front()).find(|(uid, _)| *uid == message.uid)?;
+        Summary::decode(&bytes?, message.entry.size)
     }
 }

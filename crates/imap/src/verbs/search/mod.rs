@@ -38,7 +38,7 @@ struct Search {
     terms: SearchTerms,
     /// The positions that are not tested yet.
     untested: Range<usize>,
-    /// Whether summaries may decide the result, and the store may have some.
+    /// Whether summaries may decide the result.
     uses_summaries: bool,
     /// The messages of the portion whose summaries are searched next.
     undecided: VecDeque<(usize, FolderMessage)>,
@@ -92,12 +92,10 @@ pub(super) fn search(request: SearchRequest) -> Next {
 impl Search {
     fn test_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
         let mut work = 0_usize;
-        for _ in 0..PORTION_SIZE {
-            let Some(position) = self.untested.next() else {
-                break;
-            };
-            let known = context.state.known.get(position);
-            let Some(message) = known.and_then(|known| view.get(known.uid)) else {
+        let portion = self.untested.clone().take(PORTION_SIZE);
+        for (position, message) in context.state.known.in_view(portion, view) {
+            self.untested.next();
+            let Some(message) = message else {
                 continue;
             };
             self.test(position, message, KnownText::Nothing);
@@ -127,10 +125,9 @@ impl Search {
         let uids = asked.iter().map(|(_, message)| message.uid).collect();
         let question = Question::SearchSummaries(uids, self.terms.clone());
         ask!(question, |Answer::SummariesSearched(findings), _| {
-            self.uses_summaries = findings.is_some();
-            let findings = findings.unwrap_or_default();
+            let mut findings = findings.into_iter();
             for (position, message) in asked {
-                match findings.get(&message.uid) {
+                match &findings.next().flatten() {
                     Some(text) => self.test(position, &message, KnownText::Summary(text)),
                     None => self.unread.push_back((position, message)),
                 }

@@ -1,11 +1,11 @@
 //! SORT (RFC 5256 3): collects the sort keys of the messages that a search has found. Envelopes
 //! come from cached summaries, or else from the headers.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
-use cassmail_headers::mime::{Envelope, Extent, Summary, SummaryReader};
-use cassmail_mail::{FolderMessage, FolderView, Uid};
+use cassmail_headers::mime::{Envelope, Extent, SummaryReader};
+use cassmail_mail::{FolderMessage, FolderView};
 
 use super::result;
 use super::sort_table::SortTable;
@@ -24,8 +24,6 @@ struct Sort {
     positions: std::vec::IntoIter<usize>,
     /// The messages of the portion that need an envelope.
     portion: VecDeque<(usize, FolderMessage)>,
-    /// Whether the store may cache summaries.
-    uses_summaries: bool,
 }
 
 /// The header of a message that is being read.
@@ -46,7 +44,6 @@ pub(super) fn sort(
         table: SortTable::new(criteria, positions.len()),
         positions: positions.into_iter(),
         portion: VecDeque::new(),
-        uses_summaries: true,
     });
     next_portion(|view, context| sort.begin_portion(view, context))
 }
@@ -54,23 +51,25 @@ pub(super) fn sort(
 impl Sort {
     /// A message that another session has removed meanwhile is left out, as in SEARCH.
     fn begin_portion(mut self: Box<Self>, view: &FolderView, context: &mut Context<'_>) -> Next {
-        let known = &context.state.known;
-        let with_message = |position| Some((position, view.get(known.get(position)?.uid)?));
+        let needs_envelopes = self.table.needs_envelopes();
+        let size = if needs_envelopes {
+            MAX_SUMMARIES
+        } else {
+            PORTION_SIZE
+        };
 
-        if !self.table.needs_envelopes() {
-            let positions = self.positions.by_ref().take(PORTION_SIZE);
-            for (position, message) in positions.filter_map(with_message) {
-                self.table.add(position, message, &Envelope::default());
+        let positions = self.positions.by_ref().take(size);
+        for (position, message) in context.state.known.in_view(positions, view) {
+            match message {
+                Some(message) if needs_envelopes => {
+                    self.portion.push_back((position, message.clone()));
+                }
+                Some(message) => self.table.add(position, message, &Envelope::default()),
+                None => {}
             }
+        }
+        if self.portion.is_empty() {
             return self.end_portion(context);
-        }
-
-        let positions = self.positions.by_ref().take(MAX_SUMMARIES);
-        for (position, message) in positions.filter_map(with_message) {
-            self.portion.push_back((position, message.clone()));
-        }
-        if !self.uses_summaries || self.portion.is_empty() {
-            return self.next_header(context);
         }
 
         let uids = self
@@ -81,21 +80,25 @@ impl Sort {
         ask!(
             Question::Summaries(uids),
             |Answer::Summaries(found), context| {
-                self.uses_summaries = found.is_some();
-                self.add_summaries(&found.unwrap_or_default());
+                self.add_summaries(found);
                 self.next_header(context)
             }
         )
     }
 
     /// Takes the messages that have a summary out of the portion.
-    fn add_summaries(&mut self, summaries: &BTreeMap<Uid, Bytes>) {
+    fn add_summaries(&mut self, summaries: Vec<Option<Bytes>>) {
+        let decode = if self.table.needs_addresses() {
+            Envelope::of_summary
+        } else {
+            Envelope::brief_of_summary
+        };
+
+        let mut summaries = summaries.into_iter();
         for (position, message) in std::mem::take(&mut self.portion) {
-            let bytes = summaries.get(&message.uid);
-            match bytes.and_then(|bytes| Summary::decode(bytes, message.entry.size)) {
-                Some(summary) => self
-                    .table
-                    .add(position, &message, &summary.structure.envelope),
+            let bytes = summaries.next().flatten();
+            match bytes.and_then(|bytes| decode(&bytes, message.entry.size)) {
+                Some(envelope) => self.table.add(position, &message, &envelope),
                 None => self.portion.push_back((position, message)),
             }
         }
@@ -144,8 +147,7 @@ impl Sort {
         self.table
             .add(scan.position, message, &summary.structure.envelope);
 
-        let to_cache = self.uses_summaries.then_some(&summary);
-        let Some(encoded) = to_cache.and_then(|summary| summary.encode(message.entry.size)) else {
+        let Some(encoded) = summary.encode(message.entry.size) else {
             return Next::pause(|context| self.next_header(context));
         };
         let question = Question::CacheSummary(message.uid, encoded);

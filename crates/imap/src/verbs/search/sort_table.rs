@@ -44,6 +44,12 @@ impl SortTable {
         keys.any(|key| !matches!(key, SortKey::Arrival | SortKey::Size))
     }
 
+    /// Whether any criterion is an address.
+    pub(super) fn needs_addresses(&self) -> bool {
+        let mut keys = self.criteria.iter().map(|criterion| criterion.key);
+        keys.any(|key| matches!(key, SortKey::From | SortKey::To | SortKey::Cc))
+    }
+
     pub(super) fn add(&mut self, position: usize, message: &FolderMessage, envelope: &Envelope) {
         let arrival = message.attributes.date_of(message.entry.id).seconds;
         let start = self.keys.len();
@@ -67,8 +73,9 @@ impl SortTable {
     /// The positions in the order of the criteria. Equal messages stay in the order of the folder,
     /// also with REVERSE.
     pub(super) fn into_sorted_positions(mut self) -> Vec<usize> {
+        // This sort is quick for rows that are almost in order, as dates usually are.
         self.rows
-            .sort_unstable_by_key(|(position, key)| (self.keys.get(key.clone()), *position));
+            .sort_by_key(|(position, key)| (self.keys.get(key.clone()), *position));
         self.rows
             .into_iter()
             .map(|(position, _)| position)
