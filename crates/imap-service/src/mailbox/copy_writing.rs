@@ -46,7 +46,7 @@ impl Mailbox {
         let copies = RowCopies {
             source: self.selected()?.key,
             target,
-            messages: plan.iter().map(row_copy).collect(),
+            messages: plan.iter().map(|copy| row_copy(copy, mode)).collect(),
         };
 
         match self.service.folders().copy_rows(copies) {
@@ -204,11 +204,13 @@ impl Mailbox {
     }
 }
 
-fn row_copy(PlannedCopy { original, id }: &PlannedCopy) -> RowCopy {
+/// The removal of an imported message has to be recorded first, so its original stays for now.
+fn row_copy(PlannedCopy { original, id }: &PlannedCopy, mode: CopyMode) -> RowCopy {
     RowCopy {
         original: original.entry.id,
         id: *id,
         attributes: original.attributes.of_copy(original.entry.id),
+        replaces_original: mode == CopyMode::Move && original.entry.imported_uidl.is_none(),
     }
 }
 

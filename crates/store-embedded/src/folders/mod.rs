@@ -76,7 +76,9 @@ impl MailFolders for Embedded {
     fn copy_rows(&self, copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
         const VERB: Verb = "copy messages";
         let size = size_of_val(copies.messages.as_slice());
-        let step = move |group: &mut Group<'_>| row_copies::copy_rows(group, copies);
+        let lowest_new_uid = self.shared.open_folders.lowest_new_uid();
+        let step =
+            move |group: &mut Group<'_>| row_copies::copy_rows(group, copies, lowest_new_uid);
         Some(Box::pin(async move {
             self.shared.raise_format(VERB, Format::IMAP).await?;
             self.shared.change(VERB, size, step).await

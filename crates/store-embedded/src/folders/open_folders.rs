@@ -88,6 +88,11 @@ impl OpenFolders {
         self.numbering.get_or_init(|| numbering);
     }
 
+    /// None until the store is prepared for IMAP.
+    pub(super) fn lowest_new_uid(&self) -> Option<Uid> {
+        Some(self.numbering.get()?.lowest_new_uid)
+    }
+
     /// Opens a folder for one more session, which has to [close](Self::close) it.
     pub(super) fn open(
         &self,

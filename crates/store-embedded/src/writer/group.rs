@@ -166,15 +166,11 @@ impl<'w> Group<'w> {
         id: MessageId,
         trash: Option<TrashTimes>,
     ) -> Result<(), StepError> {
-        let key = maildrop_key(folder, id);
-        let Some(row) = self.batch.get(&key)? else {
+        let Some(row) = self.batch.get(&maildrop_key(folder, id))? else {
             return Ok(());
         };
 
-        self.batch.remove(key);
-        let removed = MaildropRow::decode_size(&row).map(|size| ListingChange::removal(id, size));
-        let change = removed.unwrap_or(ListingChange::Unknown);
-        self.listings.push(folder, change);
+        self.unlist(folder, id, MaildropRow::decode_size(&row));
 
         let Some(times) = trash else {
             return self.release(MaildropRow::decode_body(id, &row));
@@ -182,6 +178,14 @@ impl<'w> Group<'w> {
         self.batch
             .put(trash_key(folder, id), [times.encode(), row].concat());
         Ok(())
+    }
+
+    /// Removes the row of a message of this size. The caller takes care of its body.
+    pub(crate) fn unlist(&mut self, folder: FolderKey, id: MessageId, size: Option<u64>) {
+        self.batch.remove(maildrop_key(folder, id));
+        let removed = size.map(|size| ListingChange::removal(id, size));
+        self.listings
+            .push(folder, removed.unwrap_or(ListingChange::Unknown));
     }
 
     /// Deletes a message from one trash; returns whether it was there.

@@ -20,16 +20,18 @@ impl TestStore {
     }
 
     async fn move_to(&self, target: FolderKey, mails: &[Mail]) {
-        let copy = |mail: &Mail| RowCopy {
+        let copy = |(number, mail): (usize, &Mail)| RowCopy {
             original: mail.id,
             id: self.mint(),
             attributes: Attributes::of_new_mail().of_copy(mail.id),
+            // Both ways have to count the owners of a body alike.
+            replaces_original: number.is_multiple_of(2),
         };
         for portion in mails.chunks(100) {
             let copies = RowCopies {
                 source: portion[0].account.inbox(),
                 target,
-                messages: portion.iter().map(copy).collect(),
+                messages: portion.iter().enumerate().map(copy).collect(),
             };
             self.store.copy_rows(copies).unwrap().await.unwrap();
             self.remove(portion).await;

@@ -63,8 +63,9 @@ pub trait MailFolders: UidLists {
     ///
     /// *Promise*: on return each copy is durable, has the bytes of its original, and no imported
     /// unique ID. Removing either leaves the other. Originals that are not listed are no error. It
-    /// works in a full store. *Retry*: harmless, at once. *Crash*: each copy is listed or not.
-    /// *Errors*: `Missing` when the target does not exist. *Cancel*: as a crash.
+    /// works in a full store. *Retry*: harmless, at once. *Crash*: each copy is listed or not,
+    /// and an original that it replaces the other way round. *Errors*: `Missing` when the target
+    /// does not exist. *Cancel*: as a crash.
     fn copy_rows(&self, _copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
         None
     }
@@ -135,6 +136,8 @@ pub struct RowCopy {
     pub id: MessageId,
     /// The flags, the date and the origin of the copy.
     pub attributes: Attributes,
+    /// Whether the original is removed permanently in the same step.
+    pub replaces_original: bool,
 }
 
 /// The result of [`MailFolders::take_account_hints`].

@@ -80,6 +80,7 @@ impl Fixture {
             original,
             id: self.mint(),
             attributes: uploaded("\\Seen").of_copy(original),
+            replaces_original: false,
         }
     }
 
@@ -208,7 +209,10 @@ pub async fn an_interrupted_move_leaves_the_message_in_some_folder(mut fixture: 
         let original = fixture.deliver(alice, noise(1000, polls as u64)).await;
         let text = fixture.read(alice, original).await;
         let moving = async {
-            let copy = fixture.plan_copy(original);
+            let copy = RowCopy {
+                replaces_original: polls % 2 == 0,
+                ..fixture.plan_copy(original)
+            };
             fixture.copy(alice.inbox(), copy, work).await;
             fixture.remove(alice, &[original]).await;
         };
