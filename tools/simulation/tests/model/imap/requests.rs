@@ -6,6 +6,7 @@ use cassmail_mail::AccountId;
 use cassmail_simulation::cassandra::{Cql, Layout};
 use cassmail_store::{Accounts as _, Maildrops as _};
 
+use super::session::ImapNode;
 use super::{Inbox, SETTLING_TIME};
 use crate::support::{TestCluster, TestServer};
 
@@ -128,4 +129,49 @@ async fn a_refresh_of_an_unchanged_folder_costs_three_requests_however_large_it_
         let statements = mailbox.statements_of(refresh).await;
         assert_eq!(statements.len(), 3, "{buckets} buckets: {statements:?}");
     }
+}
+
+/// Commands in this order, each with its requests in a folder of 200 messages in one bucket.
+const REQUESTS_OF_COMMANDS: [(&str, usize); 14] = [
+    ("NOOP", 3),
+    ("STATUS INBOX (MESSAGES UNSEEN)", 3),
+    ("UID FETCH 1:* (FLAGS)", 3),
+    ("STORE 100 +FLAGS (\\Flagged)", 13),
+    ("FETCH 1:* (ENVELOPE BODYSTRUCTURE)", 207),
+    ("FETCH 1:* (ENVELOPE BODYSTRUCTURE)", 5),
+    ("FETCH 1:* (BODY.PEEK[HEADER.FIELDS (Subject)])", 5),
+    ("SORT (DATE) UTF-8 ALL", 5),
+    ("SEARCH SUBJECT trams", 5),
+    ("SEARCH BODY trams", 203),
+    ("FETCH 1:* (BODY.PEEK[])", 203),
+    ("APPEND INBOX {3+}\r\nabc", 15),
+    ("MOVE 1 Archive", 50),
+    ("MOVE 1 Archive", 32),
+];
+
+#[tokio::test]
+async fn each_command_costs_its_known_number_of_requests() {
+    let cluster = TestCluster::new(1, Layout::SINGLE);
+    let node = ImapNode::start(&cluster, 0).await;
+    let bob = node.add_accounts(&["bob".to_owned()]).await[0];
+    for _ in 0..200 {
+        node.server.deliver(&[bob], 100).await;
+    }
+    drop(node.select("bob").await);
+    cluster.pass(SETTLING_TIME).await;
+    let mut client = node.select("bob").await;
+
+    let mut counted = Vec::new();
+    for (command, _) in REQUESTS_OF_COMMANDS {
+        let run = async {
+            let reply = client.say(&format!("a {command}")).await;
+            assert!(reply.contains("a OK"), "{reply}");
+            // Summaries are written after the answer.
+            cluster.pass(Duration::from_millis(10)).await;
+        };
+        let mut requests = cluster.requests_during(run).await;
+        requests.retain(|request| !PERIODIC_TABLES.contains(&request.table));
+        counted.push((command, requests.len()));
+    }
+    assert_eq!(counted, REQUESTS_OF_COMMANDS);
 }
