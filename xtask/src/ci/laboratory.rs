@@ -23,7 +23,7 @@ pub(super) fn benchmarks(programs: &Programs) -> Result<Vec<Step>> {
     for name in BENCHMARKS {
         steps.push(bench(name)?);
     }
-    for name in ["crash", "mailboxes"] {
+    for name in ["crash", "imap", "mailboxes"] {
         steps.push(bench(name)?.with_extra_time());
     }
     Ok(steps)

@@ -22,7 +22,7 @@ use super::summary::MAX_MEMORY_MIB;
 
 /// As many threads as connections. They wait for the commit log. For two processors, the node's 128
 /// request threads are too many: each mail costs a quarter more.
-const THREADS: [&str; 4] = [
+pub(super) const THREADS: [&str; 4] = [
     "--yaml",
     "native_transport_max_threads: 32",
     "--yaml",

@@ -197,7 +197,7 @@ bare_newline = ""
 clear_text_login = true
 
 [limits]
-exempt = ["127.0.0.0/8"]
+exempt = ["127.0.0.0/16"]
 
 {more}"#,
         data = data.display(),

@@ -7,6 +7,7 @@ mod certificate;
 mod clock;
 mod cluster;
 mod contestant;
+mod cpu_meter;
 mod crash;
 mod distance;
 mod dovecot;
@@ -16,6 +17,7 @@ mod faults;
 mod generator;
 mod hostile;
 mod http;
+mod imap;
 mod james;
 mod loads;
 mod machine;
@@ -65,6 +67,12 @@ enum Benchmark {
     Embedded {
         /// By default all.
         #[arg(value_parser = embedded::part_names())]
+        parts: Vec<String>,
+    },
+    /// IMAP, next to Dovecot where it can be installed; some twenty minutes.
+    Imap {
+        /// By default all.
+        #[arg(value_parser = imap::part_names())]
         parts: Vec<String>,
     },
     /// Mail to other servers, next to Postfix; some ten minutes.
@@ -154,6 +162,7 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
 
     match arguments.benchmark {
         Benchmark::Embedded { parts } => embedded::run(options, &parts),
+        Benchmark::Imap { parts } => imap::run(options, &parts),
         Benchmark::Outbound => outbound::run(options),
         Benchmark::Moving => moving::run(options),
         Benchmark::Crash { histories } => crash::run(options, histories),

@@ -34,10 +34,10 @@ pub(super) struct Options {
     /// Another cassmail for the same loads, in turns (embedded, cassandra, distance, mailboxes).
     #[arg(long, global = true, value_name = "FILE", value_parser = existing_file)]
     pub(super) beside: Option<PathBuf>,
-    /// How often each load is measured (embedded, outbound, cassandra, distance, crash).
+    /// How often each load is measured (embedded, imap, outbound, cassandra, distance, crash).
     #[arg(long, global = true, value_parser = value_parser!(u32).range(1..))]
     pub(super) rounds: Option<u32>,
-    /// The number of accounts (embedded restart, mailboxes).
+    /// The number of accounts (embedded restart, imap phones, mailboxes).
     #[arg(long, global = true)]
     pub(super) accounts: Option<u32>,
     /// Do a small part of the work with a debug build, to try a benchmark.

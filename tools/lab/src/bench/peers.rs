@@ -1,5 +1,6 @@
 //! Runs Postfix and Dovecot for comparison, if they can be installed.
 
+use std::os::unix::fs::chown;
 use std::path::Path;
 
 use anyhow::{Result, bail};
@@ -11,6 +12,7 @@ use super::certificate::Certificate;
 use super::generator::{MeasuredPort, Target};
 use super::options::Options;
 use super::place::Place;
+use super::postfix::OWNER;
 use super::{dovecot, postfix};
 
 /// Commands that succeed if a program is installed, and the Debian packages for them.
@@ -18,6 +20,12 @@ const PROGRAMS: [(&str, &str); 3] = [
     ("command -v postfix", "postfix"),
     ("command -v dovecot", "dovecot-core"),
     ("command -v /usr/lib/dovecot/pop3", "dovecot-pop3d"),
+];
+
+/// What IMAP needs of them.
+const IMAP_PROGRAMS: [(&str, &str); 2] = [
+    PROGRAMS[1],
+    ("command -v /usr/lib/dovecot/imap", "dovecot-imapd"),
 ];
 
 /// Both servers while they run; dropping this stops them.
@@ -95,6 +103,24 @@ impl Peer {
         if_possible(options, "Dovecot", &PROGRAMS[1..], || {
             Ok(Self {
                 instance: dovecot::start(place, mail, users, None)?,
+                version: dovecot_version()?,
+            })
+        })
+    }
+
+    /// Starts Dovecot for IMAP on the mail in this folder, or prints why it is left out.
+    pub(super) fn imap_server(
+        options: &Options,
+        place: &Place,
+        mail: &Path,
+        user: &str,
+        certificate: &Certificate,
+    ) -> Result<Option<Self>> {
+        if_possible(options, "Dovecot", &IMAP_PROGRAMS, || {
+            chown(mail, Some(OWNER), Some(OWNER))?;
+            let users = [user.to_owned()].into_iter();
+            Ok(Self {
+                instance: dovecot::start_imap(place.path(), mail, users, certificate)?,
                 version: dovecot_version()?,
             })
         })

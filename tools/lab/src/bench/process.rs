@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use cassmail_testbed::{Process, Wait};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::clock;
 
@@ -16,6 +17,16 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// Starts a program whose errors and progress stay visible.
 pub(super) fn start_in_sight(mut command: Command) -> Result<Process> {
     Process::spawn(command.stdin(Stdio::null()).stdout(Stdio::null()))
+}
+
+/// Lets this process open as many connections as the system allows.
+pub(super) fn raise_open_files() -> Result<()> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let raised = Rlimit {
+        current: maximum,
+        maximum,
+    };
+    setrlimit(Resource::Nofile, raised).context("cannot raise the limit of open files")
 }
 
 /// Sets how late the timers of all threads may expire; later threads inherit it. Needs root.

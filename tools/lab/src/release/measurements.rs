@@ -10,7 +10,7 @@ pub(super) struct Measurement {
 }
 
 /// The tests of the promise come first: the fix of a fault that they find outdates all tables.
-pub(super) const MEASUREMENTS: [Measurement; 9] = [
+pub(super) const MEASUREMENTS: [Measurement; 10] = [
     Measurement {
         name: "crash",
         options: &[],
@@ -25,6 +25,19 @@ pub(super) const MEASUREMENTS: [Measurement; 9] = [
         name: "embedded",
         options: &[],
         sections: &["embedded", "embedded-users", "embedded-restart"],
+    },
+    Measurement {
+        name: "imap",
+        options: &[],
+        sections: &[
+            "imap-operations",
+            "imap-large",
+            "imap-cassandra",
+            "imap-neighbours",
+            "imap-phones",
+            "imap-limits",
+            "imap-erasure",
+        ],
     },
     Measurement {
         name: "outbound",
