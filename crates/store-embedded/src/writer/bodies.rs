@@ -169,15 +169,15 @@ impl Bodies {
     /// it is. That takes a new head only now and then: a message that is arriving would otherwise
     /// be spread over many files.
     pub(crate) fn begin_side_segment(&mut self, size: u64) -> Result<SideSegment, StepError> {
-        if self.side_numbers.is_empty() {
+        let reserved = self.side_numbers.next();
+        let number = reserved.map_or(self.next, SegmentNumber);
+        let file = self.create_file(number, size)?;
+        if reserved.is_none() {
+            self.next = SegmentNumber(number.0.saturating_add(SIDE_NUMBERS));
+            self.side_numbers = number.next().0..self.next.0;
             self.seal()?;
-            self.side_numbers = self.next.0..self.next.0.saturating_add(SIDE_NUMBERS);
-            self.next = SegmentNumber(self.side_numbers.end);
         }
 
-        let number = SegmentNumber(self.side_numbers.start);
-        let file = self.create_file(number, size)?;
-        self.side_numbers.start += 1;
         self.unfinished.insert(number);
         Ok(SideSegment {
             number,
