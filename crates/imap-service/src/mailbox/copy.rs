@@ -4,9 +4,8 @@
 //! 2. **Copy** each as a new message with a new ID (`copy_writing.rs`). If any fails, the copies
 //!    are taken back.
 //! 3. **Refresh** the target, which gives the copies their UIDs.
-//! 4. **Remove** the originals of a MOVE, unless the store has done so with the copy. From here on
-//!    no copy is taken back, so an interruption can leave a portion twice, but never loses a
-//! message.
+//! 4. **Remove** the originals of a MOVE that are left. From here on no copy is taken back, so an
+//!    interruption can leave a portion twice, but never loses a message.
 
 use std::collections::HashMap;
 

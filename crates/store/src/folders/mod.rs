@@ -63,9 +63,9 @@ pub trait MailFolders: UidLists {
     ///
     /// *Promise*: on return each copy is durable, has the bytes of its original, and no imported
     /// unique ID. Removing either leaves the other. Originals that are not listed are no error. It
-    /// works in a full store. *Retry*: harmless, at once. *Crash*: each copy is listed or not,
-    /// and an original that it replaces the other way round. *Errors*: `Missing` when the target
-    /// does not exist. *Cancel*: as a crash.
+    /// works in a full store. *Retry*: harmless, at once. *Crash*: each copy is listed or not. An
+    /// original that it replaces is gone only if it is. *Errors*: `Missing` when the target does
+    /// not exist. *Cancel*: as a crash.
     fn copy_rows(&self, _copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
         None
     }
