@@ -112,13 +112,11 @@ impl Mailbox {
 
         let ids = messages.iter().flatten().map(|&(id, _)| id).collect();
         let cache = self.service.folders().summary_cache();
-        let found = cache
-            .summaries(folder.key, ids)
-            .await
-            .unwrap_or_else(|error| {
-                tracing::debug!(?error, "could not read summaries, the messages are read");
-                BTreeMap::new()
-            });
+        let found = cache.summaries(folder.key, ids).await;
+        let found = found.unwrap_or_else(|error| {
+            tracing::debug!(?error, "could not read summaries, the messages are read");
+            BTreeMap::new()
+        });
 
         // A command can go through thousands of summaries without ever waiting.
         tokio::task::yield_now().await;

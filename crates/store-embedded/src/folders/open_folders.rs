@@ -1,5 +1,4 @@
-//! The folders that IMAP sessions have open or had recently, and the rows that have changed in
-//! each.
+//! The folders that IMAP sessions have open or had recently, with their changed rows.
 //!
 //! The writer only notes which rows it has changed, and wakes the sessions. They read those rows
 //! themselves, so a large folder delays no delivery.

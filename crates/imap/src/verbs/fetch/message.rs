@@ -186,12 +186,8 @@ impl MessageFetch {
         index: usize,
         context: &'a Context<'_>,
     ) -> Option<(&'a ShortHeader, &'a FieldFilter)> {
-        let header = context
-            .state
-            .open_message
-            .as_ref()?
-            .cached_header
-            .as_ref()?;
+        let open = context.state.open_message.as_ref()?;
+        let header = open.cached_header.as_ref()?;
         let filter = self.fetch.items.sections.get(index)?.top_fields()?;
         ShortHeader::suffices_for(filter).then_some((header, filter))
     }

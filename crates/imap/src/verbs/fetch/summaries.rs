@@ -59,8 +59,8 @@ impl Summaries {
         let Self::Loaded(loaded) = self else {
             return None;
         };
-        let (_, bytes) =
-            std::iter::from_fn(|| loaded.pop_front()).find(|(uid, _)| *uid == message.uid)?;
+        let position = loaded.iter().position(|(uid, _)| *uid == message.uid)?;
+        let (_, bytes) = loaded.drain(..=position).next_back()?;
         Summary::decode(&bytes?, message.entry.size)
     }
 }
