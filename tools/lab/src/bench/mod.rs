@@ -69,7 +69,7 @@ enum Benchmark {
         #[arg(value_parser = embedded::part_names())]
         parts: Vec<String>,
     },
-    /// IMAP, next to Dovecot where it can be installed; some twenty minutes.
+    /// IMAP, next to Dovecot where it can be installed; some fifteen minutes.
     Imap {
         /// By default all.
         #[arg(value_parser = imap::part_names())]
