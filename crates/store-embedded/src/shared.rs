@@ -166,6 +166,12 @@ impl Shared {
         }
     }
 
+    /// Whether erasure splits segments into parts. A version without IMAP would join those again,
+    /// without a look at the free space.
+    pub(crate) fn splits_segments(&self) -> bool {
+        !self.format_file.lacks(Format::IMAP)
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }

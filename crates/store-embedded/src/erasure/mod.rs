@@ -18,7 +18,6 @@ use self::schedule::Schedule;
 use self::survey::Survey;
 use crate::background::in_background;
 use crate::disk::SegmentNumber;
-use crate::format::Format;
 use crate::index::Space;
 use crate::rows::meta;
 use crate::shared::{Shared, Verb};
@@ -150,9 +149,11 @@ impl Eraser {
     ) -> Result<u64, ErasureError> {
         survey.check_room(&self.shared, &[segment])?;
 
-        // A version without IMAP would join the parts again, without a look at the free space.
-        let may_split = !self.shared.format_file.lacks(Format::IMAP);
-        let part_size = if may_split { self.part_size } else { u64::MAX };
+        let part_size = if self.shared.splits_segments() {
+            self.part_size
+        } else {
+            u64::MAX
+        };
 
         let mut copied_bytes = 0;
         loop {

@@ -21,8 +21,8 @@ const MIN_SEGMENTS_TO_JOIN: usize = 8;
 
 /// Sealed segments, sorted by what can be done with them.
 pub(super) struct Candidates {
-    /// Shorter segments are joined. Those that erasure writes are longer.
-    min_length: u64,
+    /// The size of a full segment. Those with less than a quarter of it are joined.
+    full_size: u64,
     /// Segments that have to be checked.
     changed: BTreeSet<SegmentNumber>,
     /// Segments from this number on were not sealed at the last check.
@@ -35,12 +35,20 @@ pub(super) struct Candidates {
 impl Candidates {
     pub(super) fn new(segment_size: u64) -> Self {
         Self {
-            min_length: part_size(segment_size) / 4,
+            full_size: segment_size,
             changed: BTreeSet::new(),
             next: SegmentNumber::default(),
             dead: BTreeSet::new(),
             mostly_dead: BTreeSet::new(),
             small: BTreeSet::new(),
+        }
+    }
+
+    /// From now on, the parts that erasure writes count as full.
+    pub(super) fn keep_parts(&mut self) {
+        let part_size = part_size(self.full_size);
+        if std::mem::replace(&mut self.full_size, part_size) != part_size {
+            self.changed.append(&mut self.small);
         }
     }
 
@@ -90,7 +98,7 @@ impl Candidates {
     }
 
     fn is_small(&self, length: u64) -> bool {
-        length < self.min_length
+        length < self.full_size / 4
     }
 
     fn joins_small(&self) -> bool {
@@ -193,5 +201,21 @@ mod tests {
         assert_eq!(step(Vec::new()), (0, vec![7], vec![9]));
         // A message that was being received is committed: one of its chunks is in this segment.
         assert_eq!(step(vec![live(7, SEGMENT_SIZE)]), (1, vec![], vec![9]));
+    }
+
+    #[test]
+    fn segments_of_the_size_of_parts_are_joined_only_until_parts_are_kept() {
+        const PART: u64 = 4 * 1024 * 1024;
+        let mut candidates = Candidates::new(64 * PART);
+        for number in 1..=10 {
+            let row = PART.to_be_bytes().to_vec();
+            candidates.sort_in(SegmentNumber(number), PART, Some(row));
+        }
+        assert_eq!(candidates.to_clean().count(), 10);
+
+        candidates.keep_parts();
+
+        assert_eq!(candidates.to_clean().count(), 0);
+        assert!(!candidates.is_small(PART / 2));
     }
 }

@@ -70,6 +70,11 @@ impl Cleaning {
         self.candidates.note(batch);
     }
 
+    /// Stops joining segments of the size of the parts that erasure writes.
+    pub(super) fn keep_parts(&mut self) {
+        self.candidates.keep_parts();
+    }
+
     /// Keeps all segments as long as the result lives.
     pub(super) fn pin(&self) -> SegmentPin {
         Arc::clone(&self.copying)

@@ -229,6 +229,9 @@ impl Writer {
         }
 
         if input.maintenance_is_due {
+            if self.shared.splits_segments() {
+                self.cleaning.keep_parts();
+            }
             self.more = self.cleaning.step(&mut group)?;
         }
 
