@@ -2,16 +2,12 @@
 
 use std::io::Write as _;
 use std::net::Ipv4Addr;
-use std::thread;
-use std::time::Duration;
 
-use anyhow::Result;
-use cassmail_testbed::ImapConnection;
+use anyhow::{Result, ensure};
+use cassmail_testbed::{ImapConnection, Wait, monitoring_page};
 
 use super::{ACCOUNTS, Attempt, Scene, attempt, login_command};
-
-/// Long enough for the server to notice that clients have left.
-const CLOSING_TIME: Duration = Duration::from_secs(2);
+use crate::bench::measure::RUN_TIMEOUT;
 
 pub(super) fn pass_all(scene: &Scene) -> Result<()> {
     for pass in [
@@ -23,10 +19,23 @@ pub(super) fn pass_all(scene: &Scene) -> Result<()> {
         pass_refused_logins,
         pass_memory,
     ] {
-        thread::sleep(CLOSING_TIME);
+        wait_until_unconnected(scene)?;
         pass(scene)?;
     }
-    thread::sleep(CLOSING_TIME);
+    wait_until_unconnected(scene)
+}
+
+/// Waits until the server has noticed that all clients have left.
+fn wait_until_unconnected(scene: &Scene) -> Result<()> {
+    let address = (Ipv4Addr::LOCALHOST, scene.metrics).into();
+    let has_no_session = || {
+        let page = monitoring_page(address, "/metrics");
+        page.is_ok_and(|(_, page)| page.contains("cassmail_sessions_open{protocol=\"imap\"} 0\n"))
+    };
+    ensure!(
+        Wait::up_to(RUN_TIMEOUT).is_met(has_no_session),
+        "sessions stay open"
+    );
     Ok(())
 }
 

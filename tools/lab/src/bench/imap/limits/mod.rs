@@ -38,6 +38,7 @@ struct Scene<'t> {
     cassmail: Cassmail,
     server: RunningServer,
     imap: u16,
+    metrics: u16,
     sources: Cell<u32>,
     table: &'t RefCell<Table>,
 }
@@ -82,9 +83,10 @@ pub(super) fn measure(bench: &Bench, place: &Place) -> Result<PartReport> {
 
 impl<'t> Scene<'t> {
     fn start(place: &Place, name: &str, settings: &str, table: &'t RefCell<Table>) -> Result<Self> {
-        let [smtp, pop3, imap] = free_ports()?;
+        let [smtp, pop3, imap, metrics] = free_ports()?;
         let more = format!(
             "[[listener]]\nname = \"imap\"\nrole = \"imap\"\naddresses = [\"127.0.0.1:{imap}\"]\n\
+             [admin]\nmetrics_listen = \"127.0.0.1:{metrics}\"\n\
              [imap]\nenabled = true\nclear_text_login = true\n{settings}"
         );
         let installation = Installation {
@@ -106,6 +108,7 @@ impl<'t> Scene<'t> {
             cassmail,
             server,
             imap,
+            metrics,
             sources: Cell::new(0),
             table,
         })
