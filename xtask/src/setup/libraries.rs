@@ -1,5 +1,5 @@
-//! Libraries for the tests that are no packages of Debian: POP3 clients, Apache James, and
-//! axe-core, which checks that web pages are accessible.
+//! Libraries for the tests that are no packages of Debian: POP3 and IMAP clients, Apache James,
+//! and axe-core, which checks that web pages are accessible.
 //!
 //! Each is fetched by the package manager of its language, in the version that stands here, into a
 //! folder under `target/libraries`. Where a program has to be compiled with it, that is done there,
@@ -26,7 +26,7 @@ struct Library {
     install: &'static str,
 }
 
-const LIBRARIES: [Library; 5] = [
+const LIBRARIES: [Library; 7] = [
     Library {
         name: "axe-core",
         sources: &[],
@@ -48,13 +48,31 @@ const LIBRARIES: [Library; 5] = [
             go build fetch.go",
     },
     Library {
+        name: "imapflow",
+        sources: &["clients/imap/libraries/application.mjs"],
+        extent: Extent::Ordinary,
+        install: "npm install --silent imapflow@2.16.4",
+    },
+    Library {
+        name: "go-imap",
+        sources: &["clients/imap/libraries/application.go"],
+        extent: Extent::Ordinary,
+        install: "go mod init application
+            go get github.com/emersion/go-imap/v2/imapclient@v2.0.0-beta.9
+            go build application.go",
+    },
+    Library {
         name: "jakarta-mail",
-        sources: &["clients/fetchers/libraries/Fetch.java"],
+        sources: &[
+            "clients/fetchers/libraries/Fetch.java",
+            "clients/imap/libraries/Application.java",
+        ],
         extent: Extent::Ordinary,
         install: "copy() { mvn -q -B dependency:copy -DoutputDirectory=. -Dartifact=$1; }
             copy org.eclipse.angus:jakarta.mail:2.0.5
             copy jakarta.activation:jakarta.activation-api:2.1.4
-            javac -cp '*' Fetch.java",
+            copy org.eclipse.angus:angus-activation:2.0.3
+            javac -cp '*' Fetch.java Application.java",
     },
     Library {
         name: "james",

@@ -7,9 +7,10 @@ use anyhow::{Context as _, Result};
 
 use crate::command::{command, root, run, say};
 
-/// Programs that know nothing of cassmail, and read the description of its HTTP API and its
-/// manifests for Kubernetes.
-const PACKAGES: [&str; 3] = [
+/// An IMAP library, and programs that read the description of the HTTP API and the manifests for
+/// Kubernetes.
+const PACKAGES: [&str; 4] = [
+    "imapclient==5.0.0",
     "kubernetes-validate==1.37.0",
     "openapi-spec-validator==0.9.0",
     "openapi-python-client==0.29.1",

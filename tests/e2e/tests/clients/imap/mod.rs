@@ -5,8 +5,8 @@
 
 mod curl;
 mod fetchmail;
-mod imaplib;
 mod imaptest;
+mod libraries;
 mod mbsync;
 mod mutt;
 mod outages;
