@@ -23,6 +23,13 @@ pub(super) fn benchmarks(programs: &Programs) -> Result<Vec<Step>> {
     for name in BENCHMARKS {
         steps.push(bench(name)?);
     }
+    steps.push(lab(&[
+        "bench",
+        "imap-soak",
+        "embedded",
+        "--quick",
+        "--built",
+    ])?);
     for name in ["crash", "imap", "mailboxes"] {
         steps.push(bench(name)?.with_extra_time());
     }

@@ -21,6 +21,7 @@ use super::generator::{Generator, Load};
 use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
+use super::random::SeededRandom;
 use super::report::{Table, save};
 
 const RUN_TIMEOUT: Duration = Duration::from_mins(5);
@@ -31,7 +32,7 @@ const HISTORIES_TIMEOUT: Duration = Duration::from_hours(2);
 const ROUNDS_PER_EPOCH: u32 = 10;
 /// The smallest segments that the configuration allows, so that they are replaced and cleaned all
 /// the time.
-const SMALL_SEGMENTS: &str = "[store.embedded]\nsegment_size = \"16 MiB\"\n";
+pub(super) const SMALL_SEGMENTS: &str = "[store.embedded]\nsegment_size = \"16 MiB\"\n";
 
 /// The numbers that are shown at the end of an epoch.
 const COUNTED: [&str; 5] = [
@@ -101,7 +102,7 @@ impl CrashSetup {
             epoch: 1,
             counts: BTreeMap::new(),
             starts: Vec::new(),
-            random: SeededRandom(1),
+            random: SeededRandom::new(1),
         })
     }
 
@@ -205,20 +206,6 @@ impl CrashSetup {
     }
 }
 
-/// Random numbers with a fixed seed, so that the kills come at the same moments in every run.
-#[derive(Debug)]
-struct SeededRandom(u64);
-
-impl SeededRandom {
-    /// A number from `low` to below `high`; a step of Knuth's generator for MMIX.
-    fn between(&mut self, low: u64, high: u64) -> u64 {
-        const FACTOR: u64 = 6_364_136_223_846_793_005;
-        const SUMMAND: u64 = 1_442_695_040_888_963_407;
-        self.0 = self.0.wrapping_mul(FACTOR).wrapping_add(SUMMAND);
-        low + (self.0 >> 33) % (high - low)
-    }
-}
-
 /// Runs the histories of the embedded store; returns their output.
 fn simulate(place: &Place, options: &Options, histories: u32) -> Result<String> {
     say(&format!("{histories} histories with losses of power"));
@@ -300,7 +287,7 @@ fn tables(rounds: u32, setup: &CrashSetup, machine: &str, simulated: &str) -> St
 
 #[cfg(test)]
 mod tests {
-    use super::{SeededRandom, figures, passed};
+    use super::{figures, passed};
 
     #[test]
     fn figures_are_found_in_the_output_of_a_test() {
@@ -310,15 +297,5 @@ mod tests {
         assert_eq!(figures(said), "10000 histories, 3 crashes each");
         assert_eq!(passed(said), 1);
         assert_eq!(passed("test result: ok. 0 passed; 0 failed"), 0);
-    }
-
-    #[test]
-    fn moments_are_spread_and_the_same_in_every_run() {
-        let moments = |mut random: SeededRandom| [(); 50].map(|()| random.between(50, 1000));
-        let first = moments(SeededRandom(1));
-        assert_eq!(first, moments(SeededRandom(1)));
-        assert!(first.iter().all(|moment| (50..1000).contains(moment)));
-        assert!(first.iter().any(|moment| *moment < 200));
-        assert!(first.iter().any(|moment| *moment > 800));
     }
 }

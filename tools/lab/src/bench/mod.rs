@@ -18,6 +18,7 @@ mod generator;
 mod hostile;
 mod http;
 mod imap;
+mod imap_soak;
 mod james;
 mod loads;
 mod machine;
@@ -31,6 +32,7 @@ mod people;
 mod place;
 mod postfix;
 mod process;
+mod random;
 mod receiver;
 mod report;
 mod results;
@@ -74,6 +76,12 @@ enum Benchmark {
         /// By default all.
         #[arg(value_parser = imap::part_names())]
         parts: Vec<String>,
+    },
+    /// IMAP and POP3 clients with caches, during kills and a cut; half an hour on each store.
+    ImapSoak {
+        /// By default both.
+        #[arg(value_parser = imap_soak::store_names())]
+        stores: Vec<String>,
     },
     /// Mail to other servers, next to Postfix; some ten minutes.
     Outbound,
@@ -163,6 +171,7 @@ pub(crate) fn run(arguments: Arguments) -> Result<()> {
     match arguments.benchmark {
         Benchmark::Embedded { parts } => embedded::run(options, &parts),
         Benchmark::Imap { parts } => imap::run(options, &parts),
+        Benchmark::ImapSoak { stores } => imap_soak::run(options, &stores),
         Benchmark::Outbound => outbound::run(options),
         Benchmark::Moving => moving::run(options),
         Benchmark::Crash { histories } => crash::run(options, histories),

@@ -55,7 +55,7 @@ pub(super) struct Options {
     /// Use the cluster that runs in this net (faults).
     #[arg(long, global = true, value_name = "NET")]
     pub(super) running: Option<u8>,
-    /// The duration of the load (soak, james, distance), or until the last measurement begins.
+    /// The duration of the load (soaks, james, distance), or until the last measurement begins.
     #[arg(long, global = true)]
     pub(super) minutes: Option<u32>,
     /// Mails per second (james).

@@ -17,7 +17,9 @@ pub(super) const DETAILS: &str = "\nDetails:\n\n";
 /// The document with the results of a command: proofs are apart from measurements of speed.
 fn document_of(name: &str) -> &'static str {
     match name {
-        "crash" | "faults" | "fuzz" => "docs/engineering/durability-tests.md",
+        "crash" | "faults" | "fuzz" | "imap-soak-embedded" | "imap-soak-cassandra" => {
+            "docs/engineering/durability-tests.md"
+        }
         _ => "docs/engineering/benchmarks.md",
     }
 }

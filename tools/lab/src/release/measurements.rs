@@ -10,7 +10,7 @@ pub(super) struct Measurement {
 }
 
 /// The tests of the promise come first: the fix of a fault that they find outdates all tables.
-pub(super) const MEASUREMENTS: [Measurement; 10] = [
+pub(super) const MEASUREMENTS: [Measurement; 11] = [
     Measurement {
         name: "crash",
         options: &[],
@@ -20,6 +20,11 @@ pub(super) const MEASUREMENTS: [Measurement; 10] = [
         name: "faults",
         options: &[],
         sections: &["faults"],
+    },
+    Measurement {
+        name: "imap-soak",
+        options: &[],
+        sections: &["imap-soak-embedded", "imap-soak-cassandra"],
     },
     Measurement {
         name: "embedded",

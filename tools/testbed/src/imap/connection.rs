@@ -41,6 +41,12 @@ impl ImapConnection {
         self.complete()
     }
 
+    /// Runs a command that has to end with OK. The last response is its completion.
+    pub fn command_with_completion(&mut self, command: impl AsRef<[u8]>) -> io::Result<Responses> {
+        self.send(&[b"tag ", command.as_ref()].concat())?;
+        self.read_through_completion()?.map_err(io::Error::other)
+    }
+
     /// Begins IDLE, and returns the responses that come before the server agrees.
     pub fn begin_idle(&mut self) -> io::Result<Responses> {
         self.send(b"tag IDLE")?;
@@ -89,11 +95,21 @@ impl ImapConnection {
 
     /// Reads the responses up to the completion of the command.
     fn complete(&mut self) -> io::Result<Result<Responses, String>> {
+        Ok(self.read_through_completion()?.map(|mut responses| {
+            responses.pop();
+            responses
+        }))
+    }
+
+    fn read_through_completion(&mut self) -> io::Result<Result<Responses, String>> {
         let mut responses = Vec::new();
         loop {
             let response = self.response()?;
             match response.strip_prefix(b"tag ") {
-                Some(completion) if completion.starts_with(b"OK ") => return Ok(Ok(responses)),
+                Some(completion) if completion.starts_with(b"OK ") => {
+                    responses.push(response);
+                    return Ok(Ok(responses));
+                }
                 Some(completion) => return Ok(Err(completion.escape_ascii().to_string())),
                 None if response.starts_with(b"* BYE ") && self.is_closed() => {
                     return Ok(Err(response.escape_ascii().to_string()));

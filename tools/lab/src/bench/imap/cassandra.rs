@@ -37,7 +37,7 @@ pub(super) fn measure(bench: &Bench, place: &Place) -> Result<PartReport> {
     };
     let [imaps] = free_ports()?;
     let overrides = Overrides {
-        more: &imap_settings(bench, imaps),
+        more: &imap_settings(&bench.certificate, imaps),
         ..Overrides::default()
     };
     let nodes = Nodes::install_with(place, site, overrides)?;

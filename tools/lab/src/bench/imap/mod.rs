@@ -21,6 +21,7 @@ use super::machine::MachineInfo;
 use super::options::Options;
 use super::place::Place;
 use super::report::{Table, write_json, write_section};
+pub(super) use server::{imap_settings, log_in};
 
 /// A part of the benchmark. Its section in the document is its name after `imap-`.
 struct Part {

@@ -69,7 +69,7 @@ pub(super) fn measure(bench: &Bench, place: &Place) -> Result<PartReport> {
         store: "embedded",
         accounts: Vec::new(),
         ports: Ports { smtp, pop3 },
-        more: &format!("{SETTINGS}{}", imap_settings(bench, imaps)),
+        more: &format!("{SETTINGS}{}", imap_settings(&bench.certificate, imaps)),
     };
     let cassmail = Cassmail::install_as(place, installation)?;
     let server = start_with_accounts(&cassmail, place, count)?;

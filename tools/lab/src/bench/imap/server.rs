@@ -7,6 +7,7 @@ use cassmail_testbed::{ImapConnection, Wire};
 
 use super::Bench;
 use crate::bench::cassmail::{Cassmail, Installation, Ports};
+use crate::bench::certificate::Certificate;
 use crate::bench::generator::PASSWORD;
 use crate::bench::place::{Place, free_ports};
 
@@ -25,7 +26,7 @@ impl EmbeddedServer {
             store: "embedded",
             accounts: accounts.iter().map(ToString::to_string).collect(),
             ports: Ports { smtp, pop3 },
-            more: &imap_settings(bench, imaps),
+            more: &imap_settings(&bench.certificate, imaps),
         };
         Ok(Self {
             cassmail: Cassmail::install_as(place, installation)?,
@@ -35,8 +36,8 @@ impl EmbeddedServer {
 }
 
 /// Sections for the end of a configuration.
-pub(super) fn imap_settings(bench: &Bench, imaps: u16) -> String {
-    let tls = bench.certificate.configuration();
+pub(in crate::bench) fn imap_settings(certificate: &Certificate, imaps: u16) -> String {
+    let tls = certificate.configuration();
     format!(
         r#"[[listener]]
 name = "imaps"
@@ -51,7 +52,7 @@ enabled = true
     )
 }
 
-pub(super) fn log_in(port: u16, user: &str) -> io::Result<ImapConnection> {
+pub(in crate::bench) fn log_in(port: u16, user: &str) -> io::Result<ImapConnection> {
     log_in_over(Wire::connect(port)?, user)
 }
 
