@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cassmail_mail::{Address, Domain};
 use cassmail_service::TrashRestore;
 use cassmail_service::administration::mail::TrashOwner;
 use cassmail_store::trash::Purge;
@@ -42,6 +43,34 @@ async fn expunge_and_close_fill_the_trash_and_move_does_not() {
         imap.ok(command).await;
         assert_eq!(trashed(&node).await, count, "{command}");
     }
+}
+
+#[tokio::test]
+async fn open_sessions_use_the_trash_of_the_domain_to_which_their_account_has_moved() {
+    let node = TestNode::with_mail(&["one", "two"]).await;
+    let administration = &node.services.administration;
+    let domain: Domain = "there.example".parse().unwrap();
+    Box::pin(administration.add_domain(domain.clone(), None))
+        .await
+        .unwrap();
+    administration
+        .set_domain_trash_days(&domain, Some(14))
+        .await
+        .unwrap();
+    let mut imap = node.select().await;
+    let mut pop3 = node.pop3().await;
+
+    let new: Address = "bob@there.example".parse().unwrap();
+    Box::pin(administration.rename_account(&address("bob"), &new))
+        .await
+        .unwrap();
+    node.clock.advance(Duration::from_mins(1));
+    imap.ok("STORE 1 +FLAGS \\Deleted").await;
+    imap.ok("EXPUNGE").await;
+    pop3.send("DELE 2\r\nQUIT\r\n").await;
+
+    let usage = administration.trash_usage(TrashOwner::Account(new), Purge::All);
+    assert_eq!(usage.await.unwrap().messages, 2);
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_directory::Receiver;
-use cassmail_mail::{Clock, FolderKey, MaildropEntry, MessageId, Moment, Removed, Secret};
+use cassmail_mail::{Clock, Domain, FolderKey, MaildropEntry, MessageId, Moment, Removed, Secret};
 use cassmail_store::{
     BodyReader, ErrorKind, ListingPin, MailboxView, StoreError, StoreResult, Timeout,
 };
@@ -23,7 +23,7 @@ use crate::login::{LoggedIn, SessionLogin};
 use crate::old_server::OldMailboxes;
 use crate::policy::account_policy::AccountPolicies;
 use crate::policy::quota::QuotaLimits;
-use crate::policy::trash::TrashPolicy;
+use crate::policy::trash::{DAYS_TTL, TrashPolicy};
 use crate::surrogate::{SurrogateReader, names_in};
 
 /// A client waits for an import at most this long after its login. Most clients wait for a minute
@@ -223,7 +223,10 @@ impl MailboxSession {
         ids: &[MessageId],
         timeout: Timeout,
     ) -> StoreResult<Removed> {
-        listing.remove(ids, self.removal_to_trash(), timeout).await
+        let domain = self.domain_for_trash().await?;
+        listing
+            .remove(ids, self.to_trash_of(&domain), timeout)
+            .await
     }
 
     /// Removes messages that the session knows without a listing, and reports the result. Each
@@ -237,10 +240,9 @@ impl MailboxSession {
         timeout: Timeout,
     ) -> StoreResult<Removed> {
         let (entries, origins): (_, Vec<_>) = messages.into_iter().unzip();
-        let (removal, limits) = match why {
-            OwnerRemoval::Deletion => (self.removal_to_trash(), Some(self.limits(peer).await)),
-            OwnerRemoval::Withdrawal => (Removal::Permanent, Some(self.limits(peer).await)),
-            OwnerRemoval::Move => (Removal::Permanent, None),
+        let limits = match why {
+            OwnerRemoval::Deletion | OwnerRemoval::Withdrawal => Some(self.limits(peer).await),
+            OwnerRemoval::Move => None,
         };
         let known = KnownMail {
             account: self.user.id,
@@ -248,11 +250,7 @@ impl MailboxSession {
             entries,
             limits,
         };
-        let removed = self
-            .parts
-            .mailboxes
-            .remove_known(known, removal, timeout)
-            .await;
+        let removed = self.remove_for(why, known, timeout).await;
 
         let events = &self.parts.events;
         match (why, removed.as_ref().map(|_| ())) {
@@ -281,11 +279,44 @@ impl MailboxSession {
             .await
     }
 
-    fn removal_to_trash(&self) -> Removal<'_> {
+    async fn remove_for(
+        &self,
+        why: OwnerRemoval,
+        known: KnownMail,
+        timeout: Timeout,
+    ) -> StoreResult<Removed> {
+        let mailboxes = &self.parts.mailboxes;
+        if why != OwnerRemoval::Deletion {
+            return mailboxes
+                .remove_known(known, Removal::Permanent, timeout)
+                .await;
+        }
+
+        let domain = self.domain_for_trash().await?;
+        mailboxes
+            .remove_known(known, self.to_trash_of(&domain), timeout)
+            .await
+    }
+
+    fn to_trash_of<'a>(&'a self, domain: &'a Domain) -> Removal<'a> {
         Removal::ToTrash {
             trash: &self.parts.trash,
-            domain: self.user.address.domain(),
+            domain,
         }
+    }
+
+    /// The domain whose days the trash uses. A session may last for days, and its account may have
+    /// moved to another domain since the login.
+    async fn domain_for_trash(&self) -> StoreResult<Domain> {
+        let parts = &self.parts;
+        let at_login = || self.user.address.domain().clone();
+        let is_recent = parts.clock.now().since(self.login_begun_at) < DAYS_TTL;
+        if is_recent || parts.trash.days().await?.is_none() {
+            return Ok(at_login());
+        }
+
+        let found = parts.mailboxes.store.account(self.user.id).await?;
+        Ok(found.map_or_else(at_login, |(profile, _)| profile.address.domain().clone()))
     }
 
     /// Waits until the mailbox is no longer imported from another server: an incomplete list would

@@ -15,7 +15,7 @@ use crate::policy::retention::TrustedClock;
 pub const MAX_TRASH_DAYS: u16 = 365;
 
 /// How long the days are cached, and so how long a change takes to reach all nodes.
-const DAYS_TTL: Duration = Duration::from_secs(10);
+pub(crate) const DAYS_TTL: Duration = Duration::from_secs(10);
 
 /// How often the days are read in the background, so that sessions find them in the cache.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(8);
