@@ -46,6 +46,18 @@ async fn expunge_and_close_fill_the_trash_and_move_does_not() {
 }
 
 #[tokio::test]
+async fn the_trash_keeps_the_original_of_a_move_whose_copy_a_data_center_may_lack() {
+    let node = TestNode::with_mail(&["one"]).await;
+    turn_trash_on(&node).await;
+    let mut imap = node.select().await;
+
+    node.script.set_lagging_data_center(Some("dc2"));
+    imap.ok("MOVE 1 Archive").await;
+    assert_eq!(trashed(&node).await, 1);
+    restore(&node).await;
+}
+
+#[tokio::test]
 async fn open_sessions_use_the_trash_of_the_domain_to_which_their_account_has_moved() {
     let node = TestNode::with_mail(&["one", "two"]).await;
     let administration = &node.services.administration;

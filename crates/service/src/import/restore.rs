@@ -413,7 +413,8 @@ fn plan<'a>(
         let is_listed = |id: &Uidl| listed.by_unique_id.contains_key(&(folder, id.clone()));
         let (outcome, unique_id, restorations) = decide(&message.entry, is_listed, imported, again);
 
-        // A move leaves nothing in the trash, so only a copy that was restored can have moved on.
+        // A move leaves nothing in the trash, unless its copy may be lost. So only a message that
+        // was restored can have moved on.
         let may_be_moved = outcome != RestoreOutcome::Present
             && (message.removed_at.is_none() || restorations > 0);
         (outcome, (folder, unique_id), may_be_moved)

@@ -73,7 +73,8 @@ pub struct MailboxUnavailable;
 pub enum OwnerRemoval {
     /// They are deleted: the trash keeps them, if it is on, and the message trace records it.
     Deletion,
-    /// They were copied to another folder, and the message trace records that.
+    /// They were copied to another folder, and the message trace records that. The trash keeps them
+    /// only if a data center may lack the copies.
     Move,
     /// They are the copies of a COPY or a MOVE that has failed.
     Withdrawal,
@@ -286,7 +287,13 @@ impl MailboxSession {
         timeout: Timeout,
     ) -> StoreResult<Removed> {
         let mailboxes = &self.parts.mailboxes;
-        if why != OwnerRemoval::Deletion {
+        let is_kept = match why {
+            OwnerRemoval::Deletion => true,
+            // The removal may reach a data center before the copy does.
+            OwnerRemoval::Move => mailboxes.store.lagging_data_centers().is_some(),
+            OwnerRemoval::Withdrawal => false,
+        };
+        if !is_kept {
             return mailboxes
                 .remove_known(known, Removal::Permanent, timeout)
                 .await;
