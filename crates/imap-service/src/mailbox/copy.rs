@@ -66,6 +66,7 @@ impl Mailbox {
 
         let first_new_uid = target.latest().uid_next();
         let copied = self.copy_all(target.key, &plan, mode).await;
+        self.show_if_deleted_with_mail(target.key).await;
 
         let view = self.refresh_after_change(target).await?;
         let validity = view.validity();

@@ -64,6 +64,7 @@ impl Mailbox {
 
         entry.deleted_at = Some(self.service.access.clock().wall());
         put_folder_entries(self.store(), account, [(folder.key, Some(entry))].into()).await?;
+        self.show_if_deleted_with_mail(folder.key).await;
         self.check_deleted_folders_soon();
         Ok(())
     }

@@ -152,6 +152,33 @@ impl Mailbox {
         Ok(Arc::new(list))
     }
 
+    /// Shows a folder again that is deleted, but has mail. Call it after adding mail, and after
+    /// deleting: if two sessions do both at once, at least one of them sees the other's change.
+    pub(super) async fn show_if_deleted_with_mail(&self, folder: FolderKey) {
+        if folder.serial_in(self.account_id()) < StandardFolder::FIRST_OTHER_SERIAL {
+            return;
+        }
+        if let Err(error) = Box::pin(self.try_to_show(folder)).await {
+            self.events().store_failed(&error);
+            self.check_deleted_folders_soon();
+        }
+    }
+
+    async fn try_to_show(&self, folder: FolderKey) -> StoreResult<()> {
+        let account = self.account_id();
+        let entry = folder_entry(self.store(), account, folder).await?;
+        let Some(entry) = entry.filter(|entry| entry.deleted_at.is_some()) else {
+            return Ok(());
+        };
+        if self.store().list(folder).await?.is_empty() {
+            return Ok(());
+        }
+
+        let mut list = FolderList::read(self.store(), account, ReadScope::Complete).await?;
+        let shown = list.show(folder, &entry.name);
+        put_folder_entries(self.store(), account, [(folder, Some(shown))].into()).await
+    }
+
     /// Makes the next LIST on this node look for mail in deleted folders.
     pub(super) fn check_deleted_folders_soon(&self) {
         *self

@@ -125,7 +125,9 @@ impl Mailbox {
 
         let target = self.target()?;
         let first_new_uid = target.latest().uid_next();
-        let receipt = self.commit(target.key, message, Some(room)).await?;
+        let committed = self.commit(target.key, message, Some(room)).await;
+        self.show_if_deleted_with_mail(target.key).await;
+        let receipt = committed?;
 
         // The message is stored, so the client gets its OK also without the UID.
         let uid = self

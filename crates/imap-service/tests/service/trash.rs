@@ -66,7 +66,7 @@ async fn open_sessions_use_the_trash_of_the_domain_to_which_their_account_has_mo
         .await
         .unwrap();
     administration
-        .set_domain_trash_days(&domain, Some(14))
+        .set_trash_days_of(&domain, Some(14))
         .await
         .unwrap();
     let mut imap = node.select().await;

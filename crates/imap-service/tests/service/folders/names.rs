@@ -95,6 +95,27 @@ async fn a_deleted_folder_leaves_the_folders_below_it() {
 }
 
 #[tokio::test]
+async fn a_folder_that_is_deleted_during_an_upload_is_back_with_its_ok() {
+    let node = TestNode::new().await;
+    let mut uploading = node.select().await;
+    let mut deleting = node.select().await;
+    deleting.ok("CREATE Work").await;
+    let text = message("late");
+
+    let continuation = uploading
+        .send(&format!("a APPEND Work {{{}}}\r\n", text.len()))
+        .await;
+    assert!(continuation.starts_with("+ "), "{continuation}");
+    deleting.ok("DELETE Work").await;
+    deleting.ok("LIST \"\" *").await;
+    let completion = uploading.send(&format!("{text}\r\n")).await;
+    assert!(completion.starts_with("a OK "), "{completion}");
+
+    deleting.ok("SELECT Work").await;
+    assert_eq!(node.contents().await, contents("Work: late"));
+}
+
+#[tokio::test]
 async fn a_deleted_folder_is_listed_again_within_an_hour_after_it_has_got_mail() {
     let node = TestNode::new().await;
     let mut imap = node.file_a_message().await;
