@@ -38,6 +38,7 @@ use crate::OpenError;
 use crate::decode::octets;
 use crate::disk::{Disk, FolderDisk, SegmentFile, SegmentNumber};
 use crate::folder::Folder;
+use crate::folders::lost_epoch;
 use crate::folders::ownership::ownership_rows;
 use crate::format::Format;
 use crate::index::{FjallIndex, Index, RowChange, Space};
@@ -152,6 +153,10 @@ pub fn salvage(folder: &Path, destination: SalvageDestination) -> Result<Salvage
             ..SalvageReport::default()
         },
     };
+    if format >= Format::IMAP {
+        let (key, value) = lost_epoch();
+        salvage.put(key, value);
+    }
     salvage.walk_all(&segments, Salvage::note_chunk)?;
     salvage.report.damage.clear();
     salvage.walk_all(&segments, Salvage::list)?;

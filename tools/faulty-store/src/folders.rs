@@ -141,6 +141,10 @@ impl OpenFolder for FaultyFolder {
         self.inner.latest()
     }
 
+    fn epoch(&self) -> UidEpoch {
+        self.inner.epoch()
+    }
+
     fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {
         self.inner.poll_changed(cx)
     }

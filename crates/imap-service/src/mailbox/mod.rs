@@ -8,6 +8,7 @@ mod folder_list;
 mod opening;
 mod reading;
 mod refused;
+mod restored;
 mod room;
 mod search;
 mod summaries;

@@ -8,7 +8,7 @@ use cassmail_service::MailboxUnavailable;
 use cassmail_store::folders::OpenFolder;
 use cassmail_store::{ErrorKind, StoreResult};
 
-use super::{Mailbox, UserSession};
+use super::{Mailbox, UserSession, before_change};
 use crate::accounts::Contribution;
 use crate::limits;
 
@@ -119,6 +119,8 @@ impl Mailbox {
             open: open.map_err(|error| self.refusal(&error))?,
             sessions: Contribution::to(&self.account.sessions_of(key)),
         };
+        let renumbered = Box::pin(self.renumber_restored(&folder)).await;
+        renumbered.map_err(|error| before_change(self.refusal(&error)))?;
         if key.is_inbox() {
             self.remove_returned_imports(&folder).await?;
         }

@@ -18,6 +18,7 @@ mod portions;
 mod quota;
 mod reading;
 mod reply;
+mod restored;
 #[path = "../../../service/tests/service/scram_client.rs"]
 mod scram_client;
 mod search;

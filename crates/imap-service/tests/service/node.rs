@@ -100,6 +100,35 @@ impl TestNode {
         store: Arc<dyn Store>,
         adjust: impl FnOnce(&mut ServiceOptions),
     ) -> Self {
+        let node = Self::start(store, START, adjust);
+
+        let domain = "here.example".parse().unwrap();
+        let administration = &node.services.administration;
+        let added = administration.add_domain(domain, Some(address("bob")));
+        Box::pin(added).await.unwrap();
+        assert_eq!(
+            Box::pin(create_account(&node.services, "bob")).await,
+            node.bob
+        );
+        node
+    }
+
+    /// Stops a node on an embedded store in this folder, and starts another one an hour later, as
+    /// after a restore.
+    pub(crate) async fn restored(self, folder: &Path) -> Self {
+        self.store.close().await.unwrap();
+        let store = Embedded::open(&Options::small(folder)).unwrap();
+        assert!(store.reset_uids().await.unwrap());
+
+        let now = self.clock.wall().after(Duration::from_hours(1));
+        Self::start(Arc::new(store), now, |_| ())
+    }
+
+    fn start(
+        store: Arc<dyn Store>,
+        now: UnixTime,
+        adjust: impl FnOnce(&mut ServiceOptions),
+    ) -> Self {
         log::begin();
         let mut options = ServiceOptions::for_tests(1);
         options.passwords.cpu_work = CpuWork::InPlace;
@@ -108,17 +137,12 @@ impl TestNode {
         adjust(&mut options);
 
         let script = Script::new();
-        let clock = ManualClock::starting_at(START);
+        let clock = ManualClock::starting_at(now);
         let metrics = Arc::new(Metrics::new());
         let faulty = Arc::new(FaultyStore::new(Arc::clone(&store), &script));
         let ids = Arc::new(IdMinter::new(NodeId::from_random(1)));
         let services = Services::new(faulty, ids, Arc::new(clock.clone()), &metrics, options);
         let services = services.unwrap();
-
-        let domain = "here.example".parse().unwrap();
-        let administration = &services.administration;
-        let added = administration.add_domain(domain, Some(address("bob")));
-        Box::pin(added).await.unwrap();
 
         let disk = Arc::new(TestDisk::default());
         let imap_options = ImapOptions {
@@ -127,7 +151,7 @@ impl TestNode {
             spare_space: Some(disk.clone()),
         };
         Self {
-            bob: Box::pin(create_account(&services, "bob")).await,
+            bob: AccountId::of(&address("bob"), 1),
             imap: ImapService::new(&services, imap_options).unwrap(),
             services,
             store,

@@ -295,6 +295,10 @@ impl OpenFolder for SessionFolder {
         self.folder.latest()
     }
 
+    fn epoch(&self) -> UidEpoch {
+        self.folder.epoch
+    }
+
     fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {
         self.signal.poll(cx)
     }

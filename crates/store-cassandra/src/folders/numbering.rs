@@ -268,7 +268,7 @@ impl Numbering<'_> {
         let gap = Gap {
             losses: replicas.losses(),
             covered_losses,
-            may_be_restored: self.may_be_restored(),
+            may_be_restored: self.may_be_restored(head),
         };
         let gap_end = gap.end(head.final_next(), self.core.clock().wall());
         let (claim, uids) = self.choose_uids(start, gap_end, messages)?;
@@ -292,10 +292,16 @@ impl Numbering<'_> {
         Ok(ClaimOutcome::Published)
     }
 
-    /// A restored data center misses the new epoch if it is cut off. Its nodes cannot tell that
-    /// from a start in an ordinary cut.
-    fn may_be_restored(&self) -> bool {
-        self.lane != Lane::Final && !self.core.was_read_from_all_centers(self.epoch)
+    /// Whether UIDNEXT may be that of a snapshot.
+    fn may_be_restored(&self, head: &Head) -> bool {
+        let first_of_epoch = self.epoch.lowest_new_uid(self.epoch.begins_at());
+        let is_of_earlier_epoch = head.final_next() < first_of_epoch.get().into();
+
+        // A restored data center misses the new epoch if it is cut off. Its nodes cannot tell that
+        // from a start in an ordinary cut.
+        let may_miss_epoch =
+            self.lane != Lane::Final && !self.core.was_read_from_all_centers(self.epoch);
+        is_of_earlier_epoch || may_miss_epoch
     }
 
     pub(super) async fn write_claim(

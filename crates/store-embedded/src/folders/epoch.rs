@@ -1,7 +1,7 @@
 //! Keeps the epoch of UIDs, from which the UIDVALIDITY of each folder is derived.
 //!
-//! The first IMAP login begins an epoch. In a backup it has ended, and a new or salvaged index has
-//! none. So the first login after a restore begins another one. The UIDs in the rows stay.
+//! The first IMAP login begins an epoch. In a backup or a salvaged index it has ended, so the first
+//! login after a restore begins another one. The UIDs in the rows stay until a folder is opened.
 
 use std::sync::Arc;
 
@@ -80,6 +80,15 @@ pub(crate) fn with_ended_epoch((key, value): IndexRow) -> IndexRow {
     let is_epoch = key.0 == Space::Meta && key.1 == meta::UID_EPOCH;
     let ended = is_epoch.then(|| ended(&value)).flatten();
     (key, ended.unwrap_or(value))
+}
+
+/// The row for a salvaged index: its epoch has ended, and it is unknown which one that was.
+pub(crate) fn lost_epoch() -> IndexRow {
+    let row = EpochRow {
+        epoch: UidEpoch(0),
+        has_ended: true,
+    };
+    (meta_key(meta::UID_EPOCH), row.encode())
 }
 
 fn ended(value: &[u8]) -> Option<Vec<u8>> {

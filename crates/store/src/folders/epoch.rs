@@ -11,6 +11,9 @@ const ORIGIN: u64 = 1_767_225_600;
 /// some clients need. That is 34 years of seconds.
 const RANGE: u64 = 1 << 30;
 
+/// The bit of an epoch which says that the store has had another one before.
+const FOLLOWS_ANOTHER: u32 = 1 << 30;
+
 /// Maximum number of seconds by which an epoch follows one that is ahead of the clock.
 const MAX_STEP: u64 = 10_000;
 
@@ -29,28 +32,34 @@ impl UidEpoch {
         // microsecond.
         let next_second = now.as_micros().div_ceil(1_000_000);
         let seconds = next_second.checked_sub(ORIGIN).unwrap_or(now.as_micros());
-        let epoch = Self(within_range(seconds));
+        let second = within_range(seconds);
+        let Some(previous) = previous else {
+            return Self(second);
+        };
 
-        match previous.filter(|&previous| previous >= epoch) {
-            // The clock is behind. Two restores of one backup must not take the same step.
-            Some(previous) => {
-                let step = within_range(now.as_micros() % MAX_STEP) + 1;
-                Self(previous.0.saturating_add(step))
-            }
-            None => epoch,
+        if previous.second() < second {
+            return Self(second | FOLLOWS_ANOTHER);
         }
+        // The clock is behind. Two restores of one backup must not take the same step.
+        let step = within_range(now.as_micros() % MAX_STEP) + 1;
+        Self(previous.second().saturating_add(step) | FOLLOWS_ANOTHER)
+    }
+
+    /// Whether the store was restored or reset, so that clients may know UIDs that it has forgotten.
+    pub fn follows_another(self) -> bool {
+        self.0 & FOLLOWS_ANOTHER != 0
     }
 
     /// The second of the epoch. Clients must not learn of it earlier: a store that replaces this
     /// one before that time would choose the same.
     pub fn begins_at(self) -> UnixTime {
-        UnixTime::from_secs(ORIGIN + u64::from(self.0))
+        UnixTime::from_secs(ORIGIN + u64::from(self.second()))
     }
 
     /// The UIDVALIDITY of a folder for which none was chosen. Another account at the same address
     /// has another one, and a later folder of the same account a higher one.
     pub fn default_validity(self, folder: FolderKey) -> UidValidity {
-        let sum = folder.validity_offset().saturating_add(self.0);
+        let sum = folder.validity_offset().saturating_add(self.second());
         UidValidity(NonZeroU32::MIN.saturating_add(sum))
     }
 
@@ -64,8 +73,20 @@ impl UidEpoch {
     ///
     /// A store cannot notice that its files were replaced by a snapshot. But few folders get more
     /// than a message each second, so the UIDs that it has forgotten are below this one.
+    ///
+    /// An epoch that follows another counts from 2026, which is above the UIDs of all earlier ones.
+    /// mbsync ignores a new UIDVALIDITY of an empty folder, and fetches only above its highest UID.
     pub fn lowest_new_uid(self, now: UnixTime) -> Uid {
-        Uid::new(self.age(now)).unwrap_or(Uid::FIRST)
+        let counted_from = if self.follows_another() {
+            Self(0)
+        } else {
+            self
+        };
+        Uid::new(counted_from.age(now)).unwrap_or(Uid::FIRST)
+    }
+
+    fn second(self) -> u32 {
+        self.0 & !FOLLOWS_ANOTHER
     }
 }
 
@@ -102,6 +123,17 @@ mod tests {
 
         let after_boot = |micros| UidEpoch::beginning(UnixTime::from_micros(micros), None);
         assert_ne!(after_boot(20_000_001), after_boot(20_000_002));
+    }
+
+    #[test]
+    fn the_uids_of_a_later_epoch_are_above_those_of_the_earlier_ones() {
+        let first = UidEpoch::beginning(NOW, None);
+        let restored_at = NOW.after(Duration::from_hours(1));
+        let second = UidEpoch::beginning(restored_at, Some(first));
+
+        assert!(second.follows_another() && !first.follows_another());
+        assert_eq!(second.begins_at().since(first.begins_at()).as_secs(), 3600);
+        assert!(second.lowest_new_uid(restored_at) > first.lowest_new_uid(restored_at));
     }
 
     #[test]

@@ -174,6 +174,9 @@ pub trait OpenFolder: Send + Sync {
     /// the next change has to copy a view that is still in use.
     fn latest(&self) -> Arc<FolderView>;
 
+    /// The epoch in which the folder was opened.
+    fn epoch(&self) -> UidEpoch;
+
     /// Ready, once, if the folder may have changed since this session began its last refresh.
     fn poll_changed(&self, cx: &Context<'_>) -> Poll<()>;
 }

@@ -25,6 +25,7 @@ pub(super) struct NumberedFolder {
 struct MemoryFolder {
     handle: StoreHandle,
     folder: FolderKey,
+    epoch: UidEpoch,
     signal: Arc<ChangeSignal>,
 }
 
@@ -57,6 +58,9 @@ impl MailFolders for MemoryStore {
             let open = MemoryFolder {
                 handle: self.handle.clone(),
                 folder,
+                epoch: data
+                    .uid_epoch
+                    .ok_or(ErrorKind::Unavailable(Reason::Engine))?,
                 signal,
             };
             Ok(Box::new(open) as Box<dyn OpenFolder>)
@@ -118,6 +122,10 @@ impl OpenFolder for MemoryFolder {
     fn latest(&self) -> Arc<FolderView> {
         self.handle
             .with(|data| Arc::clone(&data.folders[&self.folder].view))
+    }
+
+    fn epoch(&self) -> UidEpoch {
+        self.epoch
     }
 
     fn poll_changed(&self, cx: &Context<'_>) -> Poll<()> {

@@ -18,6 +18,7 @@ mod set_kinds;
 mod signing_keys;
 mod sts_policies;
 mod tls_sessions;
+mod uid_epochs;
 mod user_page;
 
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
@@ -60,6 +61,7 @@ pub use signing_keys::{
 };
 pub use sts_policies::{StoredStsPolicy, change_sts_policies, put_sts_policies, sts_policies};
 pub use tls_sessions::{TlsDay, TlsFailures, TlsSessions, add_tls_sessions, tls_sessions};
+pub use uid_epochs::EpochStep;
 pub use user_page::{
     StoredCode, StoredRenaming, StoredSession, UserPageItem, put_user_page_items, user_page_items,
 };

@@ -1,12 +1,14 @@
 //! mbsync and offlineimap, which keep Maildirs equal to the folders.
 
 use std::process::Command;
+use std::time::Duration;
 
-use cassmail_testbed::{ImapClient, PASSWORD, Server, deliver_to_bob};
+use cassmail_testbed::{ImapClient, PASSWORD, Server, deliver_to_bob, message_about, run};
 
 use super::mbsync::{Maildir, mbsync, mbsync_all};
 use super::{at_both_ports, at_port, overview};
 use crate::endpoint::{ClientRun, IMAPS, TlsMode, run_successfully};
+use crate::skip::{keeps, present};
 
 fn offlineimap(client: &ClientRun<'_>) -> Command {
     let tls = match client.endpoint.tls {
@@ -66,6 +68,44 @@ fn mbsync_carries_mail_flags_and_removals_both_ways() {
     at_both_ports("mbsync", |client, other_node| {
         changes_travel_both_ways(client, other_node, mbsync);
     });
+}
+
+/// mbsync would continue, and delete its copies of lost mail, if the old UIDs still had their
+/// Message-IDs.
+#[test]
+fn mbsync_stops_after_a_restore_of_the_store() {
+    if !present("mbsync") || !keeps() {
+        return;
+    }
+    let mut server = Server::plain();
+    let home = tempfile::tempdir().unwrap();
+    let synchronize = |server: &Server| {
+        let client = ClientRun {
+            server,
+            endpoint: IMAPS,
+            home: home.path(),
+        };
+        run(&mut mbsync(&client), b"", Duration::from_mins(5))
+    };
+
+    let message = format!(
+        "Message-ID: <first@example.org>\r\n{}",
+        message_about("first")
+    );
+    ImapClient::open(&server, "bob").append("()", message.as_bytes());
+    synchronize(&server).assert_success();
+
+    server.terminate();
+    server.wait_until_ended();
+    let data = server.folder().join("data").display().to_string();
+    server.administer(&["store", "reset-uids", "--data", &data], "");
+    server.start_again();
+
+    let report = synchronize(&server).text();
+    assert!(
+        report.contains("Unable to recover from UIDVALIDITY change"),
+        "{report}"
+    );
 }
 
 #[test]
