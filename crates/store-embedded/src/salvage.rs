@@ -29,10 +29,11 @@ use cassmail_mail::{
 };
 use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile};
 use cassmail_store::encryption::{CurrentKey, KeyId, UsedKey};
-use cassmail_store::folders::{FolderEntry, SUBSCRIBED};
+use cassmail_store::folders::{FolderEntry, SUBSCRIBED, UidEpoch};
 use cassmail_store::queue::QueueEntry;
-use cassmail_store::sets::ItemSet;
+use cassmail_store::sets::{EpochStep, ItemSet, import_withdrawals_item};
 use cassmail_store::{ListedKind, Record as _, delivered_size, delivered_surrogate_size};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::OpenError;
 use crate::decode::octets;
@@ -153,13 +154,12 @@ pub fn salvage(folder: &Path, destination: SalvageDestination) -> Result<Salvage
             ..SalvageReport::default()
         },
     };
-    if format >= Format::IMAP {
-        let (key, value) = lost_epoch();
-        salvage.put(key, value);
-    }
     salvage.walk_all(&segments, Salvage::note_chunk)?;
     salvage.report.damage.clear();
     salvage.walk_all(&segments, Salvage::list)?;
+    if format >= Format::IMAP {
+        salvage.forget_uids_and_folders(&segments);
+    }
     let report = salvage.finish()?;
     // From here on the folder is a store again.
     recovery::create_index(&index, store)?;
@@ -237,6 +237,7 @@ struct FoundAccount {
     oldest: Option<MessageId>,
     /// The newest message that names a recipient, with that.
     newest: Option<(MessageId, Address)>,
+    has_imported_mail: bool,
 }
 
 impl FoundAccount {
@@ -403,6 +404,7 @@ impl<'a> Salvage<'a> {
             let folder = self.destination_of(account);
             let found = self.accounts.entry(account).or_default();
             found.note(account, id, owner.recipient.as_ref());
+            found.has_imported_mail |= owner.uidl.is_some();
             if let (None, ReversePath::Mailbox(own)) = (&owner.recipient, &reverse_path) {
                 found.guess(account, own);
             }
@@ -442,6 +444,26 @@ impl<'a> Salvage<'a> {
             self.put(key, value);
         }
         folder
+    }
+
+    /// Records that the UIDs are lost, and that imported mail has left its folders. A new import has
+    /// to use other IDs, or it would take its messages for stored, and list none.
+    fn forget_uids_and_folders(&mut self, segments: &[(SegmentNumber, u64)]) {
+        let (key, value) = lost_epoch();
+        self.put(key, value);
+
+        // The lost number counted from zero, or from the hash of an earlier salvage.
+        let withdrawals = xxh3_64(format!("{segments:?}").as_bytes());
+        let imported = self
+            .accounts
+            .iter()
+            .filter(|(_, found)| found.has_imported_mail);
+        for account in Vec::from_iter(imported.map(|(&account, _)| account)) {
+            let (name, value) = import_withdrawals_item(withdrawals);
+            self.put(item_key(&ItemSet::ImportOrigins(account), &name), value);
+            let (name, value) = EpochStep::FirstImport.item(UidEpoch(0));
+            self.put(item_key(&ItemSet::UidEpochs(account), &name), value);
+        }
     }
 
     /// The head and the chunks of the same attempt; none if a chunk is missing.

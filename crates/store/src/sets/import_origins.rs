@@ -238,9 +238,14 @@ pub async fn count_import_withdrawal(
     account: AccountId,
 ) -> StoreResult<()> {
     let number = import_withdrawals(store, account).await?.wrapping_add(1);
-    let item = (WITHDRAWALS.to_owned(), number.to_be_bytes().to_vec());
     let set = ItemSet::ImportOrigins(account);
-    set.write(store, [item].into()).await
+    set.write(store, [import_withdrawals_item(number)].into())
+        .await
+}
+
+/// The item of [`ItemSet::ImportOrigins`] that sets the [`import_withdrawals`].
+pub fn import_withdrawals_item(number: u64) -> (String, Vec<u8>) {
+    (WITHDRAWALS.to_owned(), number.to_be_bytes().to_vec())
 }
 
 #[cfg(test)]

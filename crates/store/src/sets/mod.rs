@@ -24,8 +24,8 @@ mod user_page;
 pub use forwarding_keys::{ForwardingKey, forwarding_keys, put_forwarding_keys};
 pub(crate) use import_origins::convert_import_origins;
 pub use import_origins::{
-    ImportOrigin, count_import_withdrawal, import_origins, import_withdrawals, put_import_origins,
-    remove_import_origins,
+    ImportOrigin, count_import_withdrawal, import_origins, import_withdrawals,
+    import_withdrawals_item, put_import_origins, remove_import_origins,
 };
 pub use imported_folders::{
     ImportedFolder, ImportedUids, OldNumbering, imported_folder, imported_folders, imported_uids,

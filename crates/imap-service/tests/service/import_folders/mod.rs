@@ -5,10 +5,12 @@ mod old_server;
 use std::time::Duration;
 
 use cassmail_faulty_store::{At, InjectedFault};
-use cassmail_mail::Random;
+use cassmail_mail::{AccountId, Random};
 use cassmail_service::administration::AdministrationError;
 use cassmail_service::{OldMailbox, Opening, Vanished};
-use cassmail_store::ErrorKind;
+use cassmail_store::folders::FolderList;
+use cassmail_store::{ErrorKind, ReadScope};
+use cassmail_store_embedded::{SalvageDestination, salvage};
 
 use self::old_server::OldServer;
 use crate::import::{add_ann, with_ann};
@@ -209,6 +211,46 @@ async fn a_second_move_repeats_no_uid_of_a_trial() {
         other_store.clock.advance(Duration::from_hours(1));
         old.import(&other_store, Opening::Now).await.unwrap();
         assert_eq!(uid_next(&other_store).await, in_trial + 3600);
+    }
+}
+
+#[tokio::test]
+async fn a_restored_store_hands_over_no_uids_since_it_may_have_done_so_before() {
+    let folder = tempfile::tempdir().unwrap();
+    let [_, node] = TestNode::on_each_store(folder.path()).await;
+    add_ann(&node).await;
+    let old = OldServer::with_mail(&["Work"]);
+    old.import(&node, Opening::Later).await.unwrap();
+
+    let node = node.restored(folder.path()).await;
+    let report = old.import(&node, Opening::Now).await.unwrap();
+
+    assert!(report.renumbered.contains(&"Work".parse().unwrap()));
+    let validity = |lines: Vec<String>| lines[0].split(' ').nth(1).map(str::to_owned);
+    assert_ne!(validity(overview(&node).await), validity(old.overview()));
+}
+
+#[tokio::test]
+async fn an_import_after_a_salvage_fills_the_folders_again() {
+    let folder = tempfile::tempdir().unwrap();
+    let [_, node] = TestNode::on_each_store(folder.path()).await;
+    add_ann(&node).await;
+    let old = OldServer::with_mail(&["INBOX", "Work"]);
+    old.import(&node, Opening::Now).await.unwrap();
+    node.store.close().await.unwrap();
+
+    salvage(folder.path(), SalvageDestination::Folder).unwrap();
+    let node = node.restored(folder.path()).await;
+    let report = old.import(&node, Opening::Now).await.unwrap();
+
+    assert_eq!(report.renumbered.len(), 2);
+    let ann = AccountId::of(&address("ann"), 1);
+    let list = FolderList::read(&*node.store, ann, ReadScope::Complete)
+        .await
+        .unwrap();
+    for name in ["INBOX", "Work"] {
+        let key = list.shown()[&name.parse().unwrap()];
+        assert_eq!(node.store.list(key).await.unwrap().len(), 1, "{name}");
     }
 }
 

@@ -9,7 +9,8 @@ use cassmail_store::folders::{
     put_folder_entries, put_subscription, subscriptions, uid_list_if_any,
 };
 use cassmail_store::sets::{
-    ImportDigest, ImportedFolder, imported_folders, put_imported_folders, put_imported_uids,
+    EpochStep, ImportDigest, ImportedFolder, imported_folders, put_imported_folders,
+    put_imported_uids,
 };
 
 use super::{UniqueIdScope, placement};
@@ -98,6 +99,16 @@ impl Importer {
         let comparison = self.compare_folders(address, old, epoch).await?;
         if !comparison.is_closed && comparison.imported.is_empty() && !old.is_last {
             return Err(AdministrationError::EarlyImport(address.clone()));
+        }
+
+        let store = &*self.administration.store;
+        let account = comparison.here.account();
+        if EpochStep::FirstImport
+            .epoch(store, account)
+            .await?
+            .is_none()
+        {
+            EpochStep::FirstImport.record(store, account, epoch).await?;
         }
 
         // A folder is recorded last, so that an interrupted run takes all of its steps again.

@@ -11,8 +11,8 @@ use cassmail_store::folders::{
     AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList, replace_flags,
 };
 use cassmail_store::sets::{
-    ImportDigest, ImportedFolder, ImportedUids, OldNumbering, imported_folders, imported_uids,
-    put_imported_uids,
+    EpochStep, ImportDigest, ImportedFolder, ImportedUids, OldNumbering, imported_folders,
+    imported_uids, put_imported_uids,
 };
 use cassmail_store::{ErrorKind, StoreResult, Timeout};
 
@@ -96,6 +96,10 @@ impl Importer {
         let entry = store.resolve(address.clone()).await?;
         let gap = gap_at(now, entry.map_or(1, |entry| entry.generation()));
 
+        // The store was restored since then, and may have forgotten an opening with its new UIDs.
+        let first_import = EpochStep::FirstImport.epoch(store, account).await?;
+        let may_repeat_uids = first_import.is_some_and(|first| first != epoch);
+
         let mut renumbered = Vec::new();
         for (folder, old) in pending {
             let ids = ids_by_unique_id(&store.list(folder).await?);
@@ -113,7 +117,7 @@ impl Importer {
             // The UIDs come first: under the old UIDVALIDITY, clients must see no others.
             let validity = old.numbering.validity;
             let is_ambiguous = can_be_renamed(account, folder) && ambiguous.contains(&validity);
-            if !is_ambiguous && handover.adopt(gap).await? {
+            if !may_repeat_uids && !is_ambiguous && handover.adopt(gap).await? {
                 let chosen = ChosenValidity { epoch, validity };
                 folders.set_validity(folder, chosen).await?;
             } else {
