@@ -4,6 +4,7 @@ use super::field_buffer::FieldPiece;
 use super::limits::MAX_TOKEN_LENGTH;
 use super::parameter_list::{self, Parameter};
 use super::words::{unfolded, words};
+use crate::parameters::segments;
 
 /// How a body is to be read, with the defaults filled in.
 #[derive(Debug)]
@@ -43,7 +44,12 @@ impl FormatFields {
     /// text, and so is a part with a malformed type (RFC 2045 5.2).
     pub(super) fn into_format(self, is_in_digest: bool) -> BodyFormat {
         let mut format = BodyFormat::plain_text();
-        if let Some(encoding) = self.encoding.as_deref().and_then(only_token) {
+        // Some programs add a semicolon, or even parameters.
+        let encoding = self
+            .encoding
+            .as_deref()
+            .and_then(|value| segments(value).next());
+        if let Some(encoding) = encoding.and_then(only_token) {
             format.encoding = encoding;
         }
 

@@ -1,13 +1,15 @@
 //! Reads the parameters of Content-Type and Content-Disposition (RFC 2045 5.1), and joins their
 //! continuations (RFC 2231 3).
 
+use percent_encoding::percent_decode;
+
 use super::budget::{Strings, compact};
 use super::limits::MAX_PARAMETERS;
-use super::words::words;
+use super::words::{take_enclosed, words};
 use crate::parameters::{segments, unquoted};
 
-/// A parameter of a MIME field. Continuations are joined, but not decoded: if the name ends with
-/// `*`, the value has a charset and percent escapes (RFC 2231 4).
+/// A parameter of a MIME field. Continuations are joined. Only `boundary` and `charset` are
+/// decoded: if a name ends with `*`, the value has a charset and percent escapes (RFC 2231 4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parameter {
     /// The name, in its original case.
@@ -44,11 +46,59 @@ impl Parameter {
         let value = rest
             .get(1..)
             .filter(|value| !value.trim_ascii().is_empty())?;
-        Some(Self {
+        let value = without_leading_comments(value);
+
+        let mut parameter = Self {
             name: words(name).last()?.into_owned(),
-            value: compact(unquoted(value)),
-        })
+            value: unquoted(value),
+        };
+        if !value.starts_with(b"\"") {
+            parameter.read_unquoted(value.trim_ascii_end());
+        }
+        parameter.value.shrink_to_fit();
+        Some(parameter)
     }
+
+    /// Reads a value that lacks its quotes as its author has probably meant it.
+    fn read_unquoted(&mut self, value: &[u8]) {
+        // Parentheses within it, as in `report(1).pdf`, are no comment.
+        if !value.ends_with(b")") {
+            self.value = value.to_vec();
+        }
+
+        // The semicolon before the next parameter may be missing.
+        let mut words = self.value.split(u8::is_ascii_whitespace);
+        let first_length = words.next().map_or(0, <[u8]>::len);
+        if self.decides_format() && words.any(|word| word.contains(&b'=')) {
+            self.value.truncate(first_length);
+        }
+    }
+
+    /// Whether a body cannot be read without this parameter.
+    fn decides_format(&self) -> bool {
+        self.is("boundary") || self.is("charset")
+    }
+
+    /// The plain form of an extended parameter that decides the format; none for any other.
+    fn decoded(&self) -> Option<Self> {
+        let name = self.name.strip_suffix(b"*")?.to_vec();
+        // Its charset and its language come first (RFC 2231 4).
+        let escaped = self.value.splitn(3, |&byte| byte == b'\'').last()?;
+        let value = compact(percent_decode(escaped).collect());
+
+        let plain = Self { name, value };
+        let is_text = plain.value.iter().all(|byte| matches!(byte, b' '..=b'~'));
+        (plain.decides_format() && is_text).then_some(plain)
+    }
+}
+
+fn without_leading_comments(value: &[u8]) -> &[u8] {
+    let mut rest = value.trim_ascii_start();
+    while rest.starts_with(b"(") {
+        take_enclosed(&mut rest, b'(', b')');
+        rest = rest.trim_ascii_start();
+    }
+    rest
 }
 
 /// Splits an unfolded value into the text before the first semicolon and the parameters. These are
@@ -66,10 +116,10 @@ pub(super) fn split(value: &[u8]) -> (&[u8], Vec<Parameter>) {
         }
     }
 
-    continuations.sort_by(|a, b| (&a.base_name, a.number).cmp(&(&b.base_name, b.number)));
+    continuations.sort_by_cached_key(|piece| (piece.base_name.to_ascii_lowercase(), piece.number));
     for series in continuations.chunk_by(|a, b| a.base_name.eq_ignore_ascii_case(&b.base_name)) {
         match joined(series) {
-            Some(parameter) => parameters.push(parameter),
+            Some(parameter) => parameters.push(parameter.decoded().unwrap_or(parameter)),
             None => parameters.extend(series.iter().map(|piece| piece.parameter.clone())),
         }
     }

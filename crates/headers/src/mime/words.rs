@@ -87,7 +87,7 @@ fn take_atom<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
 }
 
 /// Takes a quoted string or a comment from the start of `rest`, and returns its text.
-fn take_enclosed(rest: &mut &[u8], open: u8, close: u8) -> Vec<u8> {
+pub(super) fn take_enclosed(rest: &mut &[u8], open: u8, close: u8) -> Vec<u8> {
     rest.split_off_first();
 
     let mut text = Vec::new();

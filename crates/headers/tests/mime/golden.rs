@@ -50,6 +50,33 @@ fn a_message_without_mime_fields_is_plain_text() {
 }
 
 #[test]
+fn a_boundary_is_found_however_it_is_written() {
+    let parts = "\n\n--=_b\n\none\n--=_b\n\ntwo\n--=_b--\n";
+    let expected = body_structure(&format!(
+        "Content-Type: multipart/mixed; boundary=\"=_b\"{parts}"
+    ));
+    for parameter in [
+        "boundary*=us-ascii''%3D_b",
+        "boundary*0*=us-ascii'en'%3D; BOUNDARY*1=_b",
+        "boundary= (a (comment)) \"=_b\"",
+        "boundary==_b (comment)",
+        "boundary==_b charset=utf-8",
+    ] {
+        let message = format!("Content-Type: multipart/mixed; {parameter}{parts}");
+        assert_eq!(body_structure(&message), expected, "{parameter}");
+    }
+}
+
+#[test]
+fn a_value_without_quotes_keeps_its_spaces_and_its_inner_parentheses() {
+    let structure = body_structure("Content-Type: a/b; name=my report(1).pdf; x=a b=c\n\n");
+    assert!(
+        structure.contains("('name' 'my report(1).pdf' 'x' 'a b=c')"),
+        "{structure}"
+    );
+}
+
+#[test]
 fn a_part_has_the_first_of_each_content_field() {
     let message = "Content-Type: Image/PNG (a); X=\"1;\n 2\"; broken\nContent-Type: text/html\n\
         Content-ID: <a>\nContent-ID: <b>\nContent-Description: a\n\tb\nContent-MD5: m\n\

@@ -60,6 +60,29 @@ fn a_field_is_searched_unfolded_and_decoded() {
 }
 
 #[test]
+fn a_text_is_decoded_however_its_charset_and_its_encoding_are_written() {
+    for (parameter, encoding, text) in [
+        (
+            "charset*=us-ascii''iso-8859-1",
+            "quoted-printable",
+            "Gr=FCn",
+        ),
+        (
+            "charset=iso-8859-1 format=flowed",
+            "quoted-printable;",
+            "Gr=FCn",
+        ),
+        ("charset=(x) iso-8859-1", "base64; charset=x", "R3L8bg=="),
+        ("charset=utf-8", "8-bit", "Gr\u{fc}n"),
+    ] {
+        let message = format!(
+            "Content-Type: text/plain; {parameter}\nContent-Transfer-Encoding: {encoding}\n\n{text}"
+        );
+        check(&message, &[(Body, "gr\u{fc}n")], &[]);
+    }
+}
+
+#[test]
 fn addresses_are_found_as_written_and_as_in_the_envelope() {
     check(
         "From: ann @ example.org (Ann)\nTo: g: b@x, c@x;, root\n\n",

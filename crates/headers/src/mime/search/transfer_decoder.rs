@@ -18,7 +18,8 @@ impl TransferDecoder {
     /// None for an unknown encoding, whose body is no text (RFC 2045 6.4).
     pub(super) fn of(encoding: &[u8]) -> Option<Self> {
         match encoding.to_ascii_lowercase().as_slice() {
-            b"7bit" | b"8bit" | b"binary" => Some(Self::Identity),
+            // `7bit` and `8bit` have many spellings, such as `8-bit` and `8bits`.
+            [b'7' | b'8', ..] | b"binary" => Some(Self::Identity),
             b"base64" => Some(Self::Base64(Base64::default())),
             b"quoted-printable" => Some(Self::QuotedPrintable(QuotedPrintable::default())),
             _ => None,
