@@ -59,10 +59,9 @@ pub struct ImapService {
 }
 
 impl ImapService {
-    /// The service over the store of `services`; none if that store cannot serve IMAP.
-    pub fn new(services: &Services, options: ImapOptions) -> Option<Arc<Self>> {
-        services.imap.store().folders()?;
-        Some(Arc::new(Self {
+    /// The service over the store of `services`.
+    pub fn new(services: &Services, options: ImapOptions) -> Arc<Self> {
+        Arc::new(Self {
             access: Arc::clone(&services.imap),
             options,
             accounts: AccountTable::default(),
@@ -70,7 +69,7 @@ impl ImapService {
             summary_write_slots: Arc::new(Semaphore::new(MAX_CONCURRENT_SUMMARY_WRITES)),
             deleted_folder_checks: Mutex::new(LruMap::with_capacity(MAX_REMEMBERED_CHECKS)),
             prepared: OnceCell::new(),
-        }))
+        })
     }
 
     /// A handler for one connection.
@@ -85,8 +84,7 @@ impl ImapService {
     }
 
     pub(crate) fn folders(&self) -> &dyn MailFolders {
-        let folders = self.access.store().folders();
-        folders.expect("the service exists only for a store with folders")
+        self.access.store().folders()
     }
 
     pub(crate) fn timeout(&self) -> Timeout {

@@ -33,8 +33,7 @@ pub struct Owner {
     pub recipient: Option<Address>,
     /// The unique ID from another server, if the message was imported.
     pub uidl: Option<Uidl>,
-    /// The flags and the date with which the folder gets the message. A store that serves no IMAP
-    /// drops them.
+    /// The flags and the date with which the folder gets the message.
     pub attributes: Attributes,
 }
 

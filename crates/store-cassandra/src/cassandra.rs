@@ -400,8 +400,8 @@ impl Store for Cassandra {
         Some(self)
     }
 
-    fn folders(&self) -> Option<&dyn MailFolders> {
-        Some(self)
+    fn folders(&self) -> &dyn MailFolders {
+        self
     }
 
     fn encryption(&self) -> Option<&dyn MailEncryption> {

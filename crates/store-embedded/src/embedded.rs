@@ -321,8 +321,8 @@ impl Store for Embedded {
         Some(self)
     }
 
-    fn folders(&self) -> Option<&dyn MailFolders> {
-        Some(self)
+    fn folders(&self) -> &dyn MailFolders {
+        self
     }
 
     fn encryption(&self) -> Option<&dyn MailEncryption> {

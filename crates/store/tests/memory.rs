@@ -42,5 +42,5 @@ impl Subject for Memory {
     }
 }
 
-contract_tests!(Memory, with_folders);
+contract_tests!(Memory);
 summary_contract_tests!(Memory);

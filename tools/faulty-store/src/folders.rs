@@ -10,7 +10,7 @@ use cassmail_store::folders::{
     AccountHints, AdoptedUids, ChosenValidity, MailFolders, OpenFolder, RemovalNotices, RowCopies,
     SummaryCache, UidEpoch, UidList, UidLists,
 };
-use cassmail_store::{ErrorKind, Reason, StoreError, StoreFuture, Timeout};
+use cassmail_store::{StoreFuture, Timeout};
 
 use super::{FaultyStore, Script, Verb};
 
@@ -21,12 +21,7 @@ impl FaultyStore {
         verb: Verb,
         ask: impl FnOnce(&'a dyn MailFolders) -> StoreFuture<'a, T>,
     ) -> StoreFuture<'a, T> {
-        let none = || -> StoreFuture<'a, T> {
-            let engine = ErrorKind::Unavailable(Reason::Engine);
-            let error = StoreError::caused(engine, verb.as_str(), "the store serves no IMAP");
-            Box::pin(std::future::ready(Err(error)))
-        };
-        self.run(verb, self.inner.folders().map_or_else(none, ask))
+        self.run(verb, ask(self.inner.folders()))
     }
 }
 
@@ -46,7 +41,7 @@ impl MailFolders for FaultyStore {
     }
 
     fn copy_rows(&self, copies: RowCopies) -> Option<StoreFuture<'_, ()>> {
-        let copy = self.inner.folders()?.copy_rows(copies)?;
+        let copy = self.inner.folders().copy_rows(copies)?;
         Some(self.run(Verb::CopyRows, copy))
     }
 
@@ -86,11 +81,11 @@ impl MailFolders for FaultyStore {
     }
 
     fn removal_notices(&self) -> Option<&dyn RemovalNotices> {
-        self.inner.folders()?.removal_notices()
+        self.inner.folders().removal_notices()
     }
 
     fn take_account_hints(&self) -> Option<Box<dyn AccountHints>> {
-        self.inner.folders()?.take_account_hints()
+        self.inner.folders().take_account_hints()
     }
 }
 

@@ -489,8 +489,8 @@ impl Store for FaultyStore {
         self.inner.queue().map(|_| self as &dyn Queue)
     }
 
-    fn folders(&self) -> Option<&dyn MailFolders> {
-        self.inner.folders().map(|_| self as &dyn MailFolders)
+    fn folders(&self) -> &dyn MailFolders {
+        self
     }
 
     fn encryption(&self) -> Option<&dyn MailEncryption> {

@@ -11,9 +11,7 @@ use super::{FaultyStore, Verb};
 
 impl FaultyStore {
     fn inner_cache(&self) -> &dyn SummaryCache {
-        let folders = self.inner.folders();
-        let folders = folders.expect("folders are offered only if the wrapped store has them");
-        folders.summary_cache()
+        self.inner.folders().summary_cache()
     }
 }
 

@@ -41,5 +41,5 @@ impl Subject for FaultlessStore {
     }
 }
 
-contract_tests!(FaultlessStore, with_folders);
+contract_tests!(FaultlessStore);
 summary_contract_tests!(FaultlessStore);

@@ -271,7 +271,7 @@ fn imap_service(services: &Services) -> Arc<ImapService> {
         reply_timeout: Duration::from_mins(1),
         spare_space: None,
     };
-    ImapService::new(services, options).expect("the store has folders")
+    ImapService::new(services, options)
 }
 
 fn random() -> u64 {

@@ -12,9 +12,8 @@
 //!    cassmail_store_contract::contract_tests!(MyStore);
 //!    ```
 //!
-//!    A store that writes to a disk adds `encrypted_contract_tests!(MyStore);`. One that serves
-//!    IMAP writes `(MyStore, with_folders)` in both; a test fails if it does not. It also
-//!    adds `summary_contract_tests!(MyStore);`.
+//!    A store that writes to a disk adds `encrypted_contract_tests!(MyStore);`. One that caches
+//!    summaries adds `summary_contract_tests!(MyStore);`.
 //!
 //! 3. Run `cargo test`. Every test appears as `contract::<sentence>` or `model::<sentence>`; the
 //!    doc comment of the function with that name says which promise it is about.

@@ -1,38 +1,24 @@
 //! The list of all tests, and the macro that creates them for a back-end.
 
 /// Creates every test of the suite for the given [`Subject`](crate::Subject), in the modules
-/// `contract` and `model`.
-///
-/// A store that serves IMAP adds `with_folders`, and gets the module `folders`. Other stores do not
-/// have those tests, so that they cannot count as passed.
+/// `contract`, `model` and `folders`.
 #[macro_export]
 macro_rules! contract_tests {
     ($subject:ident) => {
-        $crate::contract_tests!($subject, has_folder_tests: false);
-    };
-    ($subject:ident, with_folders) => {
-        $crate::contract_tests!($subject, has_folder_tests: true);
-
-        mod folders {
-            $crate::for_folder_tests!(tests_of);
-        }
-    };
-    ($subject:ident, has_folder_tests: $has_folder_tests:literal) => {
         fn back_end() -> $crate::BackEnd {
             $crate::BackEnd::of::<$subject>()
         }
 
         mod contract {
             $crate::for_all_tests!(tests_of);
-
-            #[test]
-            fn the_tests_of_folders_run_if_the_store_serves_imap() {
-                $crate::compiled::assert_serves_imap(super::back_end(), $has_folder_tests);
-            }
         }
 
         mod model {
             $crate::model_tests!();
+        }
+
+        mod folders {
+            $crate::for_folder_tests!(tests_of);
         }
     };
 }
@@ -55,21 +41,11 @@ macro_rules! summary_contract_tests {
     };
 }
 
-/// Creates every test of the suite once more with encryption on, in the module `encrypted::suite`,
-/// and the tests of keys in `encrypted::keys`. `with_folders` adds `encrypted::folders`.
+/// Creates every test of the suite once more with encryption on, in the modules `encrypted::suite`
+/// and `encrypted::folders`, and the tests of keys in `encrypted::keys`.
 #[macro_export]
 macro_rules! encrypted_contract_tests {
     ($subject:ident) => {
-        $crate::encrypted_contract_tests!($subject, {});
-    };
-    ($subject:ident, with_folders) => {
-        $crate::encrypted_contract_tests!($subject, {
-            mod folders {
-                $crate::for_folder_tests!(tests_of);
-            }
-        });
-    };
-    ($subject:ident, { $($other_module:item)? }) => {
         mod encrypted {
             fn back_end() -> $crate::BackEnd {
                 $crate::BackEnd::of::<$crate::Encrypted<super::$subject>>()
@@ -84,7 +60,9 @@ macro_rules! encrypted_contract_tests {
                 $crate::for_key_tests!(tests_of);
             }
 
-            $($other_module)?
+            mod folders {
+                $crate::for_folder_tests!(tests_of);
+            }
         }
     };
 }
@@ -569,15 +547,6 @@ pub mod compiled {
     for_key_tests!(functions_of);
     for_folder_tests!(functions_of);
     for_summary_tests!(functions_of);
-
-    /// Fails if a store serves IMAP without the tests for it, or has them in vain.
-    pub fn assert_serves_imap(back_end: crate::BackEnd, has_folder_tests: bool) {
-        crate::fixture::run(back_end, move |fixture| {
-            let serves_imap = fixture.store().folders().is_some();
-            assert_eq!(serves_imap, has_folder_tests, "see `with_folders`");
-            Box::pin(std::future::ready(()))
-        });
-    }
 }
 
 #[cfg(test)]

@@ -149,10 +149,10 @@ pub(crate) async fn of_other_nodes(api: &Api) -> ApiResult<Vec<NodeReport>> {
 /// has ever done so.
 pub async fn is_imap_served(store: &dyn Store) -> StoreResult<bool> {
     let reports: BTreeMap<_, NodeReport> = ItemSet::NodeReports.all(store).await?;
-    match store.folders() {
-        Some(folders) if reports.is_empty() => folders.has_served_imap().await,
-        _ => Ok(reports.values().any(|report| report.serves_imap)),
+    if reports.is_empty() {
+        return store.folders().has_served_imap().await;
     }
+    Ok(reports.values().any(|report| report.serves_imap))
 }
 
 /// The current reports of other nodes, and the keys of obsolete ones.

@@ -103,7 +103,7 @@ impl StoreContents {
 }
 
 async fn mail_of(store: &dyn Store, account: AccountId) -> Vec<Mail> {
-    let folders = store.folders().expect("a store that serves IMAP");
+    let folders = store.folders();
     let UidList { messages, .. } = folders.uid_list(account.inbox()).await.expect("a list");
 
     let mut mail = Vec::new();

@@ -60,7 +60,7 @@ impl Mailbox {
             ..whole(self.account, None)
         };
         deliver(&*self.store, id(number), text(number.into()), vec![owner]).await;
-        let opened = self.store.folders().unwrap().open_folder(folder).await;
+        let opened = self.store.folders().open_folder(folder).await;
         opened.unwrap();
     }
 
@@ -68,7 +68,7 @@ impl Mailbox {
         let list = FolderList::read(store, self.account, ReadScope::Local).await;
         let mut folders = Vec::new();
         for (&folder, entry) in list.unwrap().entries() {
-            let uid_list = store.folders().unwrap().uid_list(folder).await;
+            let uid_list = store.folders().uid_list(folder).await;
             folders.push((entry.clone(), uid_list.unwrap()));
         }
         folders

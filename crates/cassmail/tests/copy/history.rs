@@ -117,7 +117,7 @@ impl History {
 
     /// Gives UIDs to the mail of an account, and replaces the flags of one message.
     async fn use_imap(&self, account: AccountId, choice: u8) -> StoreResult<()> {
-        let folders = self.store.folders().expect("a store that serves IMAP");
+        let folders = self.store.folders();
         folders.begin_uids(self.now()).await?;
         let view = folders.open_folder(account.inbox()).await?.latest();
 

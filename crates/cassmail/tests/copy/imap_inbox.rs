@@ -92,7 +92,7 @@ impl Inbox {
     }
 
     pub(crate) fn folders(&self) -> &dyn MailFolders {
-        self.store.folders().expect("a store that serves IMAP")
+        self.store.folders()
     }
 
     pub(crate) async fn select(&self) -> ClientCache {

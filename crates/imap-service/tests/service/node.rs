@@ -152,7 +152,7 @@ impl TestNode {
         };
         Self {
             bob: AccountId::of(&address("bob"), 1),
-            imap: ImapService::new(&services, imap_options).unwrap(),
+            imap: ImapService::new(&services, imap_options),
             services,
             store,
             script,
@@ -237,7 +237,7 @@ impl TestNode {
                 text.extend_from_slice(&piece);
             }
 
-            let attributes = self.store.folders().unwrap().attributes(inbox, entry.id);
+            let attributes = self.store.folders().attributes(inbox, entry.id);
             messages.push(StoredMessage {
                 text: String::from_utf8(text).unwrap(),
                 flags: attributes.await.unwrap().flags.to_string(),

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use anyhow::anyhow;
 use arc_swap::ArcSwap;
 use cassmail_admin::ClientSettings;
 use cassmail_config::{Listener, Settings};
@@ -82,9 +81,9 @@ pub(crate) fn listen(
                 opened.map(|()| RunningListener::Pop3(acceptor))
             }
             SessionOptions::Imap(options) => {
-                let imap = imap.as_ref().ok_or_else(|| {
-                    Failure::configuration(anyhow!("imap.enabled: this store cannot serve IMAP"))
-                })?;
+                let imap = imap
+                    .as_ref()
+                    .expect("IMAP listeners are enabled with the service");
                 imap.listen(server, spec, options)
             }
         };

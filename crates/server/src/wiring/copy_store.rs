@@ -69,9 +69,7 @@ pub(crate) async fn take_into_service(opened: &OpenStore) -> Outcome {
 /// A last pass that has not succeeded leaves folders with the UIDVALIDITY of its source, which may
 /// have given more UIDs since.
 async fn reset_uids_of_unfinished_move(opened: &OpenStore) -> StoreResult<()> {
-    let Some(folders) = opened.store.folders() else {
-        return Ok(());
-    };
+    let folders = opened.store.folders();
     if lacks_last_pass(&*opened.store).await? && folders.has_served_imap().await? {
         reset_uids(&opened.maintenance.store).await?;
     }

@@ -52,7 +52,7 @@ pub(crate) fn service(
         reply_timeout: Duration::from_mins(1),
         spare_space: opened.maintenance.spare_space(),
     };
-    ImapService::new(services, options)
+    Some(ImapService::new(services, options))
 }
 
 /// The limits of all IMAP listeners together. Their clients stay connected all day, and must leave

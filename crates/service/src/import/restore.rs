@@ -151,8 +151,14 @@ impl Importer {
         request: &RestoreRequest,
     ) -> AdminResult<Vec<(RestoreOutcome, Option<FolderName>)>> {
         let saved = source.messages;
-        let keeps_attributes = has_served_imap(source.store).await?
-            || has_served_imap(&*self.administration.store).await?;
+        // Only IMAP shows flags and dates. Without it, storing them would just raise the format.
+        let keeps_attributes = source.store.folders().has_served_imap().await?
+            || self
+                .administration
+                .store
+                .folders()
+                .has_served_imap()
+                .await?;
 
         // In this order, a copy that another restore makes meanwhile does not look like a removed
         // one.
@@ -366,14 +372,6 @@ fn attributes_of_copy(saved: &FiledMessage) -> Attributes {
     Attributes {
         flags: undelete.apply(&saved.attributes.flags),
         ..saved.attributes.of_copy(saved.entry.id)
-    }
-}
-
-/// Only IMAP shows flags and dates. Without it, storing them would just raise the store's format.
-async fn has_served_imap(store: &dyn Store) -> StoreResult<bool> {
-    match store.folders() {
-        Some(folders) => folders.has_served_imap().await,
-        None => Ok(false),
     }
 }
 

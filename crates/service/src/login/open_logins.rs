@@ -143,7 +143,7 @@ impl OpenLogins {
         let has_imap = logins
             .iter()
             .any(|(_, login)| login.service == LoginService::Imap);
-        let folders = self.store.folders().filter(|_| has_imap);
+        let folders = has_imap.then(|| self.store.folders());
         let hints = folders.and_then(MailFolders::take_account_hints);
 
         let mut accounts = Vec::new();

@@ -21,17 +21,14 @@ impl SmtpService {
 
     async fn try_prepare_junk(&self, account: AccountId) -> StoreResult<bool> {
         let store = &*self.store;
-        let Some(folders) = store.folders().filter(|_| self.serves_imap) else {
-            return Ok(false);
-        };
-        if !self.logins.last_logins().uses_imap(account).await? {
+        if !self.serves_imap || !self.logins.last_logins().uses_imap(account).await? {
             return Ok(false);
         }
 
         let junk = StandardFolder::Junk.key(account);
         if folder_entry(store, account, junk).await?.is_some() {
             // A crash or a cut can leave an entry without its folder, which would take no mail.
-            folders.create_folder(account, junk).await?;
+            store.folders().create_folder(account, junk).await?;
         } else {
             let entry = FolderEntry::named(StandardFolder::Junk.name());
             add_folder(store, account, junk, entry).await?;

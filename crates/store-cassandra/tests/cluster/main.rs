@@ -133,5 +133,5 @@ impl Subject for TestNode {
     }
 }
 
-contract_tests!(TestNode, with_folders);
-encrypted_contract_tests!(TestNode, with_folders);
+contract_tests!(TestNode);
+encrypted_contract_tests!(TestNode);

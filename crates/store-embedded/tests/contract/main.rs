@@ -109,6 +109,6 @@ impl Subject for FolderStore {
     }
 }
 
-contract_tests!(FolderStore, with_folders);
-encrypted_contract_tests!(FolderStore, with_folders);
+contract_tests!(FolderStore);
+encrypted_contract_tests!(FolderStore);
 cassmail_store_contract::summary_contract_tests!(FolderStore);

@@ -58,9 +58,10 @@ impl Copier<'_> {
         found: &FolderList,
     ) -> Result<(), CopyError> {
         let has_entry = found.entries().get(&folder) == Some(entry);
-        let created = match self.target.folders().filter(|_| has_entry) {
-            Some(folders) => folders.create_folder(account, folder).await,
-            None => add_folder(&**self.target, account, folder, entry.clone()).await,
+        let created = if has_entry {
+            self.target.folders().create_folder(account, folder).await
+        } else {
+            add_folder(&**self.target, account, folder, entry.clone()).await
         };
         match created {
             // The account was removed there, which the comparison of the lists reports.

@@ -17,7 +17,7 @@ use cassmail_mail::{
 
 use super::{Copier, CopyError, CopyFault};
 use crate::folders::{AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList, replace_flags};
-use crate::{ErrorKind, Reason, Store, StoreError, StoreFuture};
+use crate::{ErrorKind, Store, StoreFuture};
 
 /// The mail folders of both stores, if the source has anything of IMAP.
 #[derive(Clone, Copy)]
@@ -52,18 +52,12 @@ impl<'c> ImapStores<'c> {
         target: &'c dyn Store,
         now: UnixTime,
     ) -> Result<Option<Self>, CopyError> {
-        let Some(source) = source.folders() else {
-            return Ok(None);
-        };
+        let source = source.folders();
         if !source.has_imap_data().await.map_err(CopyError::Source)? {
             return Ok(None);
         }
 
-        let target = target.folders().ok_or_else(|| {
-            let engine = ErrorKind::Unavailable(Reason::Engine);
-            let cause = "the store serves no IMAP";
-            CopyError::Target(StoreError::caused(engine, "copy flags and UIDs", cause))
-        })?;
+        let target = target.folders();
         let target_epoch = target.begin_uids(now).await.map_err(CopyError::Target)?;
         Ok(Some(Self {
             source,

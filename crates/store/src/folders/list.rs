@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::record::encode;
 use crate::sets::ItemSet;
-use crate::{ErrorKind, ItemSets, ReadScope, Reason, Store, StoreError, StoreResult};
+use crate::{ErrorKind, ItemSets, ReadScope, Store, StoreResult};
 
 /// The name of a folder whose own name is lost.
 const RECOVERED: &str = "Recovered";
@@ -277,13 +277,9 @@ pub async fn add_folder(
     folder: FolderKey,
     entry: FolderEntry,
 ) -> StoreResult<()> {
-    let folders = store.folders().ok_or_else(|| {
-        let engine = ErrorKind::Unavailable(Reason::Engine);
-        StoreError::caused(engine, "create a folder", "the store serves no IMAP")
-    })?;
     put_folder_entries(store, account, [(folder, Some(entry))].into()).await?;
 
-    let created = folders.create_folder(account, folder).await;
+    let created = store.folders().create_folder(account, folder).await;
     if created
         .as_ref()
         .is_err_and(|error| error.kind() == ErrorKind::Missing)

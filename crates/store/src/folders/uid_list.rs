@@ -67,9 +67,7 @@ pub struct UidList {
 /// What IMAP stores of a folder in this data center; none if it stores nothing, or the folder does
 /// not exist.
 pub async fn uid_list_if_any(store: &dyn Store, folder: FolderKey) -> StoreResult<Option<UidList>> {
-    let Some(folders) = store.folders() else {
-        return Ok(None);
-    };
+    let folders = store.folders();
     if !folders.has_imap_data().await? {
         return Ok(None);
     }

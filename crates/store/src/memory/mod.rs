@@ -224,8 +224,8 @@ impl Store for MemoryStore {
         Some(self)
     }
 
-    fn folders(&self) -> Option<&dyn MailFolders> {
-        Some(self)
+    fn folders(&self) -> &dyn MailFolders {
+        self
     }
 
     fn known_times(&self) -> StoreFuture<'_, Vec<UnixTime>> {

@@ -44,10 +44,8 @@ pub trait Store:
         None
     }
 
-    /// UIDs and flags; none if this store cannot serve IMAP.
-    fn folders(&self) -> Option<&dyn MailFolders> {
-        None
-    }
+    /// The folders, UIDs and flags of IMAP.
+    fn folders(&self) -> &dyn MailFolders;
 
     /// The encryption of stored mail; none if this store keeps nothing on a disk.
     fn encryption(&self) -> Option<&dyn MailEncryption> {

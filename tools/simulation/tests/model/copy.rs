@@ -19,7 +19,7 @@ const SIZES: [usize; 2] = [100, 50_000];
 const LEASE_TTL: Duration = Duration::from_mins(6);
 
 async fn view(cluster: &TestCluster, store: &dyn Store, account: AccountId) -> Arc<FolderView> {
-    let folders = store.folders().unwrap();
+    let folders = store.folders();
     folders.begin_uids(cluster.clock.wall()).await.unwrap();
     let opened = folders.open_folder(account.inbox()).await;
     opened.unwrap().latest()
@@ -35,7 +35,7 @@ fn assert_same(found: &FolderView, expected: &FolderView) {
 /// Flags the first message, and gives it the highest UID.
 async fn use_imap(cluster: &TestCluster, store: &dyn Store, account: AccountId, flag: SystemFlag) {
     let ids = vec![view(cluster, store, account).await.messages()[0].entry.id];
-    let folders = store.folders().unwrap();
+    let folders = store.folders();
     let change = FlagChange::Replace(flag.into());
     let changing = folders.change_flags(account.inbox(), ids.clone(), change, STORE_TIMEOUT);
     changing.await.unwrap();

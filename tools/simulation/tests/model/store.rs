@@ -94,5 +94,5 @@ impl Subject for StoreOnModel {
     }
 }
 
-contract_tests!(StoreOnModel, with_folders);
+contract_tests!(StoreOnModel);
 summary_contract_tests!(StoreOnModel);

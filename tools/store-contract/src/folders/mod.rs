@@ -95,7 +95,7 @@ impl Fixture {
 }
 
 fn folders(store: &dyn Store) -> &dyn MailFolders {
-    store.folders().expect("a store that serves IMAP")
+    store.folders()
 }
 
 /// The flags whose names are in this text, separated by spaces.

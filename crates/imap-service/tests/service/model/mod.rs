@@ -154,7 +154,7 @@ async fn disturb(world: &World) {
 async fn run(seed: u64, node: TestNode, disturbance: Disturbance) {
     // The first login lets the store give UIDs.
     node.select().await;
-    let folder = node.store.folders().unwrap().open_folder(node.bob.inbox());
+    let folder = node.store.folders().open_folder(node.bob.inbox());
     let history = History::new(seed, folder.await.unwrap());
     let world = Rc::new(World {
         node,

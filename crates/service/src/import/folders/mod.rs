@@ -84,7 +84,7 @@ impl Importer {
     /// Fails unless IMAP is on: folders would fill the quota of people who cannot see them.
     fn mail_folders(&self) -> AdminResult<&dyn MailFolders> {
         let folders = self.administration.store.folders();
-        let served = folders.filter(|_| self.administration.serves_imap);
+        let served = self.administration.serves_imap.then_some(folders);
         served.ok_or(AdministrationError::ImapOff)
     }
 }

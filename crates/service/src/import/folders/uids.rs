@@ -86,9 +86,11 @@ impl Importer {
     ) -> AdminResult<Vec<FolderName>> {
         let store = &*self.administration.store;
         let pending = imported_uids(store, account).await?;
-        let Some(folders) = store.folders().filter(|_| !pending.is_empty()) else {
+        if pending.is_empty() {
             return Ok(Vec::new());
-        };
+        }
+
+        let folders = store.folders();
         let now = self.administration.clock.wall();
         let epoch = folders.begin_uids(now).await?;
         let list = self.administration.folder_list(account).await?;

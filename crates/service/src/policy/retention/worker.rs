@@ -272,10 +272,7 @@ impl RetentionWorker {
         // Written before the work, so that other nodes leave it to this one.
         at_work.write(&*self.store).await?;
         let mut domains = DomainPolicies::new();
-        let may_have_folders = match self.store.folders().filter(|_| has_trash) {
-            Some(folders) => folders.has_imap_data().await?,
-            None => false,
-        };
+        let may_have_folders = has_trash && self.store.folders().has_imap_data().await?;
         let page = self.store.records(after, PAGE_SIZE).await?;
         let last = page.last().map(|(address, _)| address.to_string());
         for (address, entry) in page {

@@ -78,7 +78,7 @@ impl Inbox {
 
 impl TestServer {
     fn folders(&self) -> &dyn MailFolders {
-        self.store.folders().expect("the store has folders")
+        self.store.folders()
     }
 
     async fn try_open(&self, account: AccountId) -> StoreResult<Inbox> {

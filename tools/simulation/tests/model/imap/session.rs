@@ -34,7 +34,7 @@ impl ImapNode {
             spare_space: None,
         };
         Self {
-            imap: ImapService::new(&services, options).expect("the store has folders"),
+            imap: ImapService::new(&services, options),
             _tasks: services.start_tasks(),
             server,
             services,
