@@ -8,7 +8,7 @@ use cassmail_store::encryption::KeyId;
 use cassmail_store::trash::trash_pages;
 use futures_util::TryStreamExt as _;
 
-use super::restore::SavedMail;
+use super::restore_plan::SavedMail;
 use super::{Importer, RestoreOutcome, RestoreRequest};
 use crate::administration::{AdminResult, AdministrationError};
 use crate::mailbox::FiledMessage;

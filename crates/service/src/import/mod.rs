@@ -11,6 +11,7 @@
 
 mod collisions;
 mod folders;
+mod from_backup;
 mod from_server;
 mod from_trash;
 mod inventory;
@@ -18,6 +19,7 @@ mod matching;
 mod order;
 mod repair;
 mod restore;
+mod restore_plan;
 mod restored_folders;
 mod source;
 mod target;
@@ -47,11 +49,12 @@ use crate::policy::retention::RetentionWorker;
 
 use folders::MatchedFolder;
 pub use folders::{FolderListPlan, OldFolderList, PlannedFolder};
+pub use from_backup::BackupMessage;
 pub use from_server::{ImportSink, ServerImport, unique_ids};
 pub use from_trash::{TrashRestore, TrashRestoreReport};
 use inventory::{Inventory, stored_header};
 pub use order::ImportOrder;
-pub use restore::{BackupMessage, RestoreOutcome, RestoreRequest};
+pub use restore::{RestoreOutcome, RestoreRequest};
 pub use source::{
     OldFolder, OldMailbox, OldMessage, ReusedIds, Vanished, may_be_counter, server_source,
 };

@@ -14,9 +14,9 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::CqlChange;
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, corrupt};
-use crate::mail::delivery::row_of;
 use crate::mail::listing::{self, ListedMessage, MessageLocation, RowState};
 use crate::mail::maildrops::by_bucket;
+use crate::mail::row_writing::row_of;
 use crate::rows::{BoundRow, Micros, id_of, row};
 use crate::statements::Cql;
 

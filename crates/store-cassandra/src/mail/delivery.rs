@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cassmail_mail::{Delivery, FolderKey, MessageId, Moment, Owner, Stored, Uidl};
+use cassmail_mail::{Delivery, FolderKey, MessageId, Moment, Owner, Stored};
 use cassmail_store::encryption::BodyEncryptor;
 use cassmail_store::{
     ErrorKind, MessageWriter, Reason, StoreError, StoreFuture, StoreResult, Timeout,
@@ -35,19 +35,16 @@ use crate::cassandra::Core;
 use crate::cluster::session::{CqlChange, Deadline};
 use crate::concurrency::try_run_all;
 use crate::error::{Verb, unexpected_answer};
-use crate::folders::message::put_attributes;
 use crate::link::transfer::{Priority, send_small};
 use crate::mail::body_writer::{BodyOwner, BodyWriter, WRITE};
 use crate::mail::buckets::ChosenBucket;
 use crate::mail::envelope::{Share, SpoolRecord};
 use crate::mail::first_use::IdUse;
-use crate::mail::frames::FORMAT;
 use crate::mail::listing::{Body, ListedMessage, MessageLocation};
 use crate::mail::row_time;
+use crate::mail::row_writing::{chunk_row, inline_body, listing_of};
 use crate::queue::changes::queue_owner;
 use crate::queue::log::AcceptedMessage;
-use crate::rows::{Micros, bigint, row};
-use crate::statements::Cql;
 
 pub(crate) const COMMIT: Verb = "commit the message";
 
@@ -440,21 +437,6 @@ impl Commit {
     }
 }
 
-/// The statement that stores one owner's copy of a small body.
-pub(super) fn inline_body(
-    share: &Share,
-    frames: &[u8],
-    hash: &[u8],
-) -> (Cql, crate::rows::BoundRow) {
-    let MessageLocation { id, bucket, .. } = share.listed.location;
-    let recipient = share.listed.recipient.as_ref().map(ToString::to_string);
-    let at = row_time::of_inline(id, hash);
-    (
-        Cql::PutInline,
-        row![share.folder, bucket, id, frames, hash, recipient, at],
-    )
-}
-
 /// The rows of a message with several owners that are not acknowledged.
 #[derive(Default)]
 struct FailedRows {
@@ -477,22 +459,6 @@ impl FailedRows {
 fn owners_of(shares: &[Share]) -> Vec<BodyOwner> {
     let owner = |share: &Share| (share.folder, share.listed.location.bucket);
     shares.iter().map(owner).collect()
-}
-
-/// The change that lists a body in chunks for one owner.
-fn chunk_row(share: &Share) -> CqlChange {
-    listing_of(share, row_time::of_chunks(share.listed.location))
-}
-
-/// The statements that list a message for one owner, with its flags and its date.
-fn listing_of(share: &Share, at: Micros) -> CqlChange {
-    let mut change = vec![row_of(share.folder, &share.listed, at)];
-    change.extend(put_attributes(
-        share.folder,
-        share.listed.location,
-        &share.attributes,
-    ));
-    change
 }
 
 /// Removes repeated folders: the first share counts.
@@ -518,38 +484,6 @@ fn accepted(error: StoreError) -> StoreError {
     StoreError::caused(ErrorKind::Indeterminate, COMMIT, error)
 }
 
-/// The statement that writes a listing row.
-pub(crate) fn row_of(
-    folder: FolderKey,
-    listed: &ListedMessage,
-    at: Micros,
-) -> (Cql, crate::rows::BoundRow) {
-    let (blob, count, shared) = match listed.location.body {
-        Body::Inline => (None, 0, false),
-        Body::Chunks {
-            blob,
-            count,
-            shared,
-        } => (Some(blob), count, shared),
-    };
-
-    let row = row![
-        folder,
-        listed.location.bucket,
-        listed.location.id,
-        bigint(listed.size),
-        count,
-        FORMAT,
-        blob,
-        shared,
-        listed.recipient.as_ref().map(ToString::to_string),
-        listed.uidl.as_ref().map(Uidl::as_str),
-        listed.surrogate_size.map(|size| bigint(size.octets())),
-        at,
-    ];
-    (Cql::PutRow, row)
-}
-
 impl Core {
     /// The form and the hash of the body of a message that an owner has already.
     async fn stored_body(
@@ -562,29 +496,6 @@ impl Core {
         };
         let hash = self.hash_of(COMMIT, folder, location).await?;
         Ok(hash.map(|hash| (location.body, hash)))
-    }
-
-    pub(crate) async fn put_row(
-        &self,
-        verb: Verb,
-        deadline: Deadline,
-        share: &Share,
-    ) -> StoreResult<()> {
-        self.list_share(verb, deadline, share, chunk_row(share))
-            .await
-    }
-
-    /// Sends the change that lists a share, and wakes the sessions that wait for mail.
-    async fn list_share(
-        &self,
-        verb: Verb,
-        deadline: Deadline,
-        share: &Share,
-        change: CqlChange,
-    ) -> StoreResult<()> {
-        let listed = self.session.change(verb, deadline, change).await;
-        self.announce_change(share.folder, &[share.listed.location.bucket]);
-        listed
     }
 }
 

@@ -22,9 +22,8 @@ use crate::cluster::profiles::ConsistencyProfile;
 use crate::cluster::session::{CHANGE_TIMEOUT, CqlChange, Deadline};
 use crate::error::{Verb, corrupt};
 use crate::mail::listing::MessageLocation;
-use crate::mail::maildrops::{
-    Located, MAX_REMOVALS_PER_BATCH, OPEN, REMOVE, drop_summaries, drops,
-};
+use crate::mail::maildrops::{Located, OPEN};
+use crate::mail::removal::{MAX_REMOVALS_PER_BATCH, REMOVE, drop_summaries, drops};
 use crate::mail::trash_row::TrashRow;
 use crate::rows::{Micros, bigint, id_of, row};
 use crate::statements::Cql;

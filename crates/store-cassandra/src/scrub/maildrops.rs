@@ -25,7 +25,7 @@ use crate::directory::accounts::Lifecycle;
 use crate::mail::bodies::ChunkCells;
 use crate::mail::frames;
 use crate::mail::listing::{self, Body, ListedMessage, MessageLocation, RowState};
-use crate::mail::maildrops::{MAX_REMOVALS_PER_BATCH, drop_summaries, drops};
+use crate::mail::removal::{MAX_REMOVALS_PER_BATCH, drop_summaries, drops};
 use crate::mail::trash::{self, TrashCells};
 use crate::rows::{Micros, id_of, row};
 use crate::statements::Cql;

@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::{Count, Run, SCRUB, ScrubError};
 use crate::cluster::profiles::ConsistencyProfile;
 use crate::mail::listing::{self, ListingCells, RowState};
-use crate::mail::maildrops::{MAX_REMOVALS_PER_BATCH, drop_summaries};
+use crate::mail::removal::{MAX_REMOVALS_PER_BATCH, drop_summaries};
 use crate::rows::{id_of, octets, row};
 use crate::statements::Cql;
 

@@ -6,6 +6,7 @@ mod inbound;
 mod live_status;
 mod local_blocks;
 mod mailboxes;
+mod message_header;
 mod queue;
 mod stuck_mail;
 mod trash;
@@ -17,7 +18,8 @@ pub use inbound::{
 };
 pub use live_status::{LiveStatus, LoginKind, SessionSummary, ThrottleSummary, ThrottleTarget};
 pub(crate) use mailboxes::FoundFolder;
-pub use mailboxes::{MailboxReport, MessageHeader, MessageSummary};
+pub use mailboxes::{MailboxReport, MessageSummary};
+pub use message_header::MessageHeader;
 pub use queue::{
     AddressPattern, AddressPatternError, MailQueue, QueueChange, QueueEntrySummary, QueueFilter,
     QueuePage, QueueRange,

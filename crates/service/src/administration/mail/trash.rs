@@ -12,7 +12,7 @@ use cassmail_store::{ErrorKind, StoreFuture, Usage};
 use cassmail_telemetry::event;
 
 use super::FolderPath;
-use super::mailboxes::read_fields;
+use super::message_header::read_fields;
 use crate::administration::domains::AccountWalk;
 use crate::administration::older_nodes::NewerSetting;
 use crate::administration::{AdminResult, Administration};
