@@ -1,9 +1,9 @@
 //! The capabilities that a session announces (RFC 3501 6.1.1, 7.2.1).
 
+use cassmail_wire::TlsOffer;
 use cassmail_wire::sasl::Channel;
 
 use crate::job::Context;
-use crate::options::TlsOffer;
 
 /// What is announced in every state: some clients never ask again after their login.
 const EXTENSIONS: [&str; 16] = [

@@ -5,12 +5,12 @@
 //! command over a million messages takes no more memory than one portion of them.
 
 use cassmail_mail::{FolderView, Moment, Uid};
-use cassmail_wire::CloseReason;
 use cassmail_wire::sasl::Channel;
+use cassmail_wire::{ClearTextLogin, CloseReason};
 
 use crate::command::{Access, CommandError};
 use crate::note::Note;
-use crate::options::{ClearTextLogin, Options};
+use crate::options::Options;
 use crate::question::{Answer, Question, Refusal};
 use crate::response::{Completion, Output};
 use crate::selected::KnownMessages;

@@ -44,8 +44,8 @@ mod tally;
 mod verbs;
 
 pub use limits::Limits;
-pub use note::{ForeignProtocol, Note};
-pub use options::{ClearTextLogin, Options, TlsOffer};
+pub use note::Note;
+pub use options::Options;
 pub use question::{
     Answer, Appended, CopiedPortion, FolderChange, FolderLimit, LoginRefusal, MAX_SUMMARIES,
     Question, QuotaResource, QuotaState, ReadRefusal, Refusal, UidPair, Upload,

@@ -1,6 +1,7 @@
 //! The options of an IMAP listener.
 
 use cassmail_wire::sasl::Offer;
+use cassmail_wire::{ClearTextLogin, TlsOffer};
 
 use crate::limits::Limits;
 
@@ -17,24 +18,6 @@ pub struct Options {
     pub max_message_size: u64,
     /// The limits of a session.
     pub limits: Limits,
-}
-
-/// Whether STARTTLS is offered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TlsOffer {
-    /// Yes: there is a certificate.
-    Offered,
-    /// No.
-    Absent,
-}
-
-/// Whether passwords may be sent in clear.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClearTextLogin {
-    /// Yes: for trusted networks, or networks with their own encryption.
-    Allowed,
-    /// No; TLS comes first (RFC 8314 4.1).
-    Refused,
 }
 
 impl Default for Options {

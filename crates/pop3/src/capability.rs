@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use cassmail_wire::TlsOffer;
 use cassmail_wire::sasl::{Channel, Mechanism};
 
-use crate::options::TlsOffer;
 use crate::state::Context;
 
 /// A line of CAPA.
@@ -142,8 +142,10 @@ fn whole_seconds(delay: Duration) -> u64 {
 mod tests {
     use cassmail_wire::ChannelBindings;
 
+    use cassmail_wire::ClearTextLogin;
+
     use super::*;
-    use crate::options::{ClearTextLogin, Options};
+    use crate::options::Options;
     use crate::state::Modes;
 
     fn lines(options: &Options, channel: Channel<'_>, phase: Phase) -> Vec<String> {

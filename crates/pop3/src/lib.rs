@@ -47,8 +47,8 @@ mod top;
 mod verbs;
 
 pub use limits::Limits;
-pub use note::{ForeignProtocol, Note};
-pub use options::{ClearTextLogin, Options, TlsOffer};
+pub use note::Note;
+pub use options::Options;
 pub use question::{
     Answer, BodyRefusal, Contents, LoginRefusal, MaildropRefusal, MessageForm, Question,
     RemoveRefusal,

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use cassmail_mail::RejectReason;
+use cassmail_wire::ForeignProtocol;
 
 use crate::command::CommandError;
 
@@ -49,15 +50,6 @@ pub enum Note {
     NotRemoved,
     /// The handler answered another question than the open one: a bug in the server.
     UnexpectedAnswer,
-}
-
-/// Other protocols that clients use on a POP3 port.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ForeignProtocol {
-    /// A TLS handshake, although TLS begins with STLS here.
-    Tls,
-    /// A request of a web browser, possibly controlled by a web page.
-    Http,
 }
 
 impl Note {

@@ -4,6 +4,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use cassmail_wire::sasl::Offer;
+use cassmail_wire::{ClearTextLogin, TlsOffer};
 
 use crate::limits::Limits;
 use crate::texts::Language;
@@ -28,24 +29,6 @@ pub struct Options {
     pub language: Language,
     /// The limits of a session.
     pub limits: Limits,
-}
-
-/// Whether STLS is offered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TlsOffer {
-    /// Yes: there is a certificate.
-    Offered,
-    /// No.
-    Absent,
-}
-
-/// Whether passwords may be sent in clear.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ClearTextLogin {
-    /// Yes: for trusted networks, or networks with their own encryption.
-    Allowed,
-    /// No; TLS comes first (RFC 8314 4.1).
-    Refused,
 }
 
 impl Default for Options {

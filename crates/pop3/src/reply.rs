@@ -6,13 +6,12 @@
 use std::borrow::Cow;
 
 use cassmail_mail::Removed;
-use cassmail_wire::ConnectionRefusal;
 use cassmail_wire::sasl::{Mechanism, encode_challenge};
+use cassmail_wire::{ConnectionRefusal, TlsOffer};
 
 use crate::capability::Capability;
 use crate::command::CommandError;
 use crate::maildrop::{Absent, Totals};
-use crate::options::TlsOffer;
 use crate::question::{BodyRefusal, LoginRefusal, MaildropRefusal};
 use crate::texts::{Language, Text};
 

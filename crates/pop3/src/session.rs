@@ -7,12 +7,12 @@ use std::time::Duration;
 use cassmail_mail::Moment;
 use cassmail_wire::sasl::Channel;
 use cassmail_wire::{
-    ChannelBindings, CloseReason, InputLine, Lines, Load, Peer, ProtocolSession, Step,
-    TlsParameters,
+    ChannelBindings, CloseReason, ForeignProtocol, HTTP_METHODS, InputLine, Lines, Load, Peer,
+    ProtocolSession, Step, TlsParameters,
 };
 
 use crate::command::{Command, CommandError};
-use crate::note::{ForeignProtocol, Note};
+use crate::note::Note;
 use crate::options::Options;
 use crate::question::{Answer, Question};
 use crate::reply::Reply;
@@ -475,20 +475,6 @@ impl Session {
 fn channel(tls: Option<&ChannelBindings>) -> Channel<'_> {
     tls.map_or(Channel::Clear, Channel::Tls)
 }
-
-/// RFC 9110 9.1, PATCH of RFC 5789, and the preface of RFC 9113 3.4.
-const HTTP_METHODS: [&[u8]; 10] = [
-    b"GET ",
-    b"HEAD ",
-    b"POST ",
-    b"PUT ",
-    b"DELETE ",
-    b"CONNECT ",
-    b"OPTIONS ",
-    b"TRACE ",
-    b"PATCH ",
-    b"PRI ",
-];
 
 /// Carries out a line in the current state.
 fn execute(state: State, line: InputLine<'_>, context: &Context<'_>) -> Turn {

@@ -2,15 +2,15 @@
 
 use std::num::NonZeroU32;
 
-use cassmail_wire::CloseReason;
 use cassmail_wire::sasl::scram::Starting;
 use cassmail_wire::sasl::{Channel, Conclusion, Exchange};
+use cassmail_wire::{ClearTextLogin, CloseReason};
 
 use crate::command::CommandError;
 use crate::listing::Listing;
 use crate::maildrop::Maildrop;
 use crate::note::Note;
-use crate::options::{ClearTextLogin, Options};
+use crate::options::Options;
 use crate::question::{LoginRefusal, Question};
 use crate::reply::Reply;
 use crate::retrieval::{BodyRequest, Retrieval};

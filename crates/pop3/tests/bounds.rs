@@ -6,11 +6,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cassmail_mail::{MaildropEntry, MessageId, Moment, Removed};
-use cassmail_pop3::{
-    Answer, ClearTextLogin, Contents, LoginRefusal, Note, Options, Question, Session,
-};
+use cassmail_pop3::{Answer, Contents, LoginRefusal, Note, Options, Question, Session};
 use cassmail_wire::sasl::{LoginAttempt, LoginSuccess};
-use cassmail_wire::{CloseReason, ProtocolSession, Step};
+use cassmail_wire::{ClearTextLogin, CloseReason, ProtocolSession, Step};
 use proptest::prelude::*;
 
 /// The octets that the output may contain: the limit, and a portion of a message that consists

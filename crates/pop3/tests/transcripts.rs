@@ -30,12 +30,12 @@ use bytes::Bytes;
 use cassmail_headers::Surrogate;
 use cassmail_mail::{MaildropEntry, MessageId, Moment, Removed, SurrogateSize, Uidl};
 use cassmail_pop3::{
-    Answer, BodyRefusal, ClearTextLogin, Contents, Language, LoginRefusal, MaildropRefusal,
-    MessageForm, Note, Options, Question, RemoveRefusal, Session, TlsOffer,
+    Answer, BodyRefusal, Contents, Language, LoginRefusal, MaildropRefusal, MessageForm, Note,
+    Options, Question, RemoveRefusal, Session,
 };
 use cassmail_transcript::{Accounts, Scripted, check_folder, proof_text, tls_parameters};
 use cassmail_wire::sasl::{BearerOffer, LoginSuccess, ScramOffer};
-use cassmail_wire::{ChannelBindings, Peer, SessionId, Source};
+use cassmail_wire::{ChannelBindings, ClearTextLogin, Peer, SessionId, Source, TlsOffer};
 
 #[test]
 fn every_transcript_holds_in_every_cut() {

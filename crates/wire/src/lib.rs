@@ -27,6 +27,7 @@ mod buffer_file;
 mod handler;
 mod https;
 mod line;
+mod mailbox_port;
 mod outgoing;
 mod peer;
 mod rate;
@@ -39,6 +40,7 @@ pub use buffer_file::{BufferError, BufferFile, BufferFiles, BufferFuture, Buffer
 pub use handler::{Acceptor, ConnectionRefusal, Handler};
 pub use https::{FilterClient, HttpsClient, HttpsError, HttpsExchange, HttpsFile, HttpsRequest};
 pub use line::{InputLine, Lines};
+pub use mailbox_port::{ClearTextLogin, ForeignProtocol, HTTP_METHODS, TlsOffer};
 pub use outgoing::{
     CertificateCheck, ConnectFailure, ConnectionEnd, ConnectionRequest, ConnectionRequests,
     ServerIdentity, TlsFailure,

@@ -1,22 +1,17 @@
 //! The stages in which a session reads from its client: commands, lines, and uploads.
 
 use cassmail_mail::Moment;
-use cassmail_wire::{CloseReason, Load, Step};
+use cassmail_wire::{CloseReason, ForeignProtocol, HTTP_METHODS, Load, Step};
 
 use super::{ImapStep, Leaving, RunningCommand, Session, Stage};
 use crate::command::{self, CommandError};
 use crate::input::{Framing, Literal};
 use crate::job::{IdleEvent, Line, Then};
-use crate::note::{ForeignProtocol, Note};
+use crate::note::Note;
 use crate::verbs;
 
 /// The message of an APPEND is one of its first two literals: only the folder's name comes before.
 const LITERALS_OF_APPEND: usize = 2;
-
-/// RFC 9110 9.1, and PATCH of RFC 5789.
-const HTTP_METHODS: [&[u8]; 7] = [
-    b"GET", b"HEAD", b"POST", b"PUT", b"DELETE", b"OPTIONS", b"PATCH",
-];
 
 impl Session {
     /// Makes a move in a stage that needs input.
@@ -244,7 +239,7 @@ impl Session {
         }
         let is_request = |method: &&[u8]| {
             let rest = unread.strip_prefix(*method);
-            rest.is_some_and(|rest| rest.starts_with(b" /"))
+            rest.is_some_and(|rest| rest.starts_with(b"/"))
         };
         let is_http = HTTP_METHODS.iter().any(is_request);
         is_http.then_some(ForeignProtocol::Http)

@@ -1,16 +1,15 @@
 //! STARTTLS, LOGIN and AUTHENTICATE (RFC 3501 6.2).
 
 use cassmail_mail::Secret;
-use cassmail_wire::CloseReason;
 use cassmail_wire::sasl::{
     Channel, Conclusion, Exchange, LoginAttempt, LoginSuccess, Response, SaslStep, encode_challenge,
 };
+use cassmail_wire::{CloseReason, TlsOffer};
 
 use crate::capability::capabilities;
 use crate::command::CommandError;
 use crate::job::{Context, Next, ask};
 use crate::note::Note;
-use crate::options::TlsOffer;
 use crate::question::{Answer, LoginRefusal, Question};
 use crate::response::Completion;
 

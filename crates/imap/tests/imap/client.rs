@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use cassmail_imap::{ClearTextLogin, Options, Session};
+use cassmail_imap::{Options, Session};
 use cassmail_mail::Moment;
-use cassmail_wire::{ProtocolSession, Step};
+use cassmail_wire::{ClearTextLogin, ProtocolSession, Step};
 
 use crate::world::World;
 

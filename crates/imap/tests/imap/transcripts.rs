@@ -20,13 +20,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cassmail_imap::{
-    Answer, ClearTextLogin, FolderChange, FolderLimit, LoginRefusal, Note, Options, Question,
-    QuotaResource, ReadRefusal, Refusal, Session, TlsOffer,
+    Answer, FolderChange, FolderLimit, LoginRefusal, Note, Options, Question, QuotaResource,
+    ReadRefusal, Refusal, Session,
 };
 use cassmail_mail::{FlagChange, Flags, Moment, Uid};
 use cassmail_transcript::{Scripted, check_folder, proof_text, tls_parameters};
 use cassmail_wire::sasl::BearerOffer;
-use cassmail_wire::{Peer, SessionId, Source};
+use cassmail_wire::{ClearTextLogin, Peer, SessionId, Source, TlsOffer};
 
 use crate::client::send;
 use crate::world::World;

@@ -2,12 +2,11 @@
 
 use std::borrow::Cow;
 
-use cassmail_wire::ConnectionRefusal;
+use cassmail_wire::{ConnectionRefusal, TlsOffer};
 
 use super::Text;
 use crate::command::CommandError;
 use crate::maildrop::Totals;
-use crate::options::TlsOffer;
 
 pub(super) fn text(text: Text) -> Cow<'static, str> {
     match text {

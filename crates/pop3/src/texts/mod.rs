@@ -6,11 +6,10 @@
 
 use std::borrow::Cow;
 
-use cassmail_wire::ConnectionRefusal;
+use cassmail_wire::{ConnectionRefusal, TlsOffer};
 
 use crate::command::CommandError;
 use crate::maildrop::Totals;
-use crate::options::TlsOffer;
 
 pub(crate) mod english;
 mod german;

@@ -4,9 +4,9 @@
 //! "STLS"        RFC 2595 4
 //! ```
 
+use cassmail_wire::TlsOffer;
 use cassmail_wire::sasl::Channel;
 
-use crate::options::TlsOffer;
 use crate::reply::Reply;
 use crate::state::{Authorization, Context, Encoding, State, Turn};
 

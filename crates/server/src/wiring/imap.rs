@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cassmail_config::{Listener, Settings};
-use cassmail_imap::{ClearTextLogin, Limits, Options, TlsOffer};
+use cassmail_imap::{Limits, Options};
 use cassmail_imap_service::{ImapOptions, ImapService};
 use cassmail_net::PoolLimits;
 use cassmail_service::Services;
 
-use super::{OpenStore, TlsAvailability, sasl_offer};
+use super::{OpenStore, TlsAvailability, clear_text_login, sasl_offer, tls_offer};
 
 /// The options for the sessions of an IMAP listener.
 pub(crate) fn session_options(
@@ -18,16 +18,8 @@ pub(crate) fn session_options(
     tls: TlsAvailability,
 ) -> Options {
     Options {
-        tls: match tls.offered_by(listener) {
-            TlsAvailability::Yes => TlsOffer::Offered,
-            TlsAvailability::No => TlsOffer::Absent,
-        },
-        // A client shows its certificate only under TLS.
-        clear_text_login: if settings.imap.clear_text_login && listener.client_ca.is_none() {
-            ClearTextLogin::Allowed
-        } else {
-            ClearTextLogin::Refused
-        },
+        tls: tls_offer(tls, listener),
+        clear_text_login: clear_text_login(settings.imap.clear_text_login, listener),
         sasl: sasl_offer(settings),
         max_message_size: settings.smtp.max_message_size.0,
         limits: Limits {
@@ -37,7 +29,7 @@ pub(crate) fn session_options(
     }
 }
 
-/// The service that all IMAP listeners share; `None` if IMAP is off, or the store cannot serve it.
+/// The service that all IMAP listeners share; `None` if IMAP is off.
 pub(crate) fn service(
     settings: &Settings,
     opened: &OpenStore,

@@ -48,7 +48,7 @@ use cassmail_store::{MemoryStore, Store};
 use cassmail_store_embedded::{Embedded, Options as EmbeddedOptions};
 use cassmail_telemetry::Metrics;
 use cassmail_wire::sasl::{BearerOffer, Offer, ScramOffer};
-use cassmail_wire::{BareLf, Rate};
+use cassmail_wire::{BareLf, ClearTextLogin, Rate, TlsOffer};
 
 use crate::exit::{Failure, Outcome};
 pub(crate) use client_settings::client_settings;
@@ -589,15 +589,8 @@ pub(crate) fn pop3_options(
         ..cassmail_pop3::Limits::default()
     };
     cassmail_pop3::Options {
-        tls: match tls.offered_by(listener) {
-            TlsAvailability::Yes => cassmail_pop3::TlsOffer::Offered,
-            TlsAvailability::No => cassmail_pop3::TlsOffer::Absent,
-        },
-        clear_text_login: if settings.pop3.clear_text_login && listener.client_ca.is_none() {
-            cassmail_pop3::ClearTextLogin::Allowed
-        } else {
-            cassmail_pop3::ClearTextLogin::Refused
-        },
+        tls: tls_offer(tls, listener),
+        clear_text_login: clear_text_login(settings.pop3.clear_text_login, listener),
         sasl: sasl_offer(settings),
         implementation: Some(&settings.pop3.implementation)
             .filter(|name| !name.is_empty())
@@ -609,6 +602,22 @@ pub(crate) fn pop3_options(
             cassmail_config::Language::German => cassmail_pop3::Language::German,
         },
         limits,
+    }
+}
+
+fn tls_offer(tls: TlsAvailability, listener: &Listener) -> TlsOffer {
+    match tls.offered_by(listener) {
+        TlsAvailability::Yes => TlsOffer::Offered,
+        TlsAvailability::No => TlsOffer::Absent,
+    }
+}
+
+fn clear_text_login(is_enabled: bool, listener: &Listener) -> ClearTextLogin {
+    // A client shows its certificate only under TLS.
+    if is_enabled && listener.client_ca.is_none() {
+        ClearTextLogin::Allowed
+    } else {
+        ClearTextLogin::Refused
     }
 }
 

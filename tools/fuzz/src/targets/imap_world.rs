@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_headers::mime::{SearchFindings, SearchTerms, ShortHeader, TextSearch};
 use cassmail_imap::{
-    Answer, Appended, ClearTextLogin, CopiedPortion, FolderChange, LoginRefusal, Options, Question,
-    QuotaResource, QuotaState, ReadRefusal, Refusal, Session, TlsOffer, UidPair, Upload,
+    Answer, Appended, CopiedPortion, FolderChange, LoginRefusal, Options, Question, QuotaResource,
+    QuotaState, ReadRefusal, Refusal, Session, UidPair, Upload,
 };
 use cassmail_mail::{
     Attributes, FlagChange, Flags, FolderMessage, FolderName, Random, Removed, StandardFolder,
@@ -16,6 +16,7 @@ use cassmail_mail::{
 };
 use cassmail_transcript::Accounts;
 use cassmail_wire::sasl::{BearerOffer, LoginAttempt, LoginSuccess, Proof};
+use cassmail_wire::{ClearTextLogin, TlsOffer};
 
 use super::imap_folder::Folder;
 use super::test_session::{TestSession, World, check_attempt, login_success, peer, tls};

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cassmail_mail::{MaildropEntry, MessageId, Random, Removed};
 use cassmail_pop3::{
-    Answer, BodyRefusal, ClearTextLogin, Contents, LoginRefusal, MaildropRefusal, Options,
-    Question, RemoveRefusal, Session, TlsOffer,
+    Answer, BodyRefusal, Contents, LoginRefusal, MaildropRefusal, Options, Question, RemoveRefusal,
+    Session,
 };
 use cassmail_transcript::Accounts;
 use cassmail_wire::sasl::{BearerOffer, Proof};
+use cassmail_wire::{ClearTextLogin, TlsOffer};
 
 use super::test_session::{TestSession, World, check_attempt, login_success, peer, tls};
 

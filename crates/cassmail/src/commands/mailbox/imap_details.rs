@@ -24,7 +24,7 @@ use super::run::{ImapDetails, SourceList};
 pub(super) const UID_LIST: &str = "dovecot-uidlist";
 
 /// The highest UIDNEXT that is kept. It leaves room for a gap, and for new mail below 2^31.
-const MAX_UID_NEXT: u32 = 1 << 30;
+const MAX_IMPORTED_UID_NEXT: u32 = 1 << 30;
 
 /// Why the UIDs of a folder cannot be kept, as a clause.
 type NoUids = &'static str;
@@ -66,7 +66,7 @@ pub(super) fn read_uid_list(directory: &Path) -> anyhow::Result<Result<UidList, 
     Ok(match read_optional(directory, UID_LIST, UidList::read)? {
         None => Err("it has no dovecot-uidlist"),
         Some(list) if list.uid_validity == 0 => Err("its dovecot-uidlist has no UIDVALIDITY"),
-        Some(list) if list.uid_next > MAX_UID_NEXT => Err("its UIDs are above 2^30"),
+        Some(list) if list.uid_next > MAX_IMPORTED_UID_NEXT => Err("its UIDs are above 2^30"),
         Some(list) => Ok(list),
     })
 }

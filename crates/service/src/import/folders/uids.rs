@@ -26,7 +26,7 @@ const FLAGS_TIMEOUT: Timeout = Timeout(Duration::from_mins(1));
 const MIN_GAP: u32 = 1_000_000;
 
 /// The highest UIDNEXT after a move. It leaves a folder 2^29 UIDs for new mail.
-const MAX_UID_NEXT: u32 = 3 << 29;
+const MAX_UID_NEXT_AFTER_GAP: u32 = 3 << 29;
 
 /// A folder whose messages were compared with those of its source.
 #[derive(Clone, Copy)]
@@ -208,7 +208,7 @@ impl Handover<'_> {
 
     fn after_gap(&self, gap: u32) -> Option<Uid> {
         let number = self.old.uid_next.get().checked_add(gap)?;
-        Uid::new(number).filter(|_| number <= MAX_UID_NEXT)
+        Uid::new(number).filter(|_| number <= MAX_UID_NEXT_AFTER_GAP)
     }
 }
 
