@@ -7,11 +7,12 @@
 //! ([`CourierList`]), and [`mbox::index`] for mbox. [`UniqueIds`] ensures that IDs are unique and
 //! that POP3 can send them.
 //!
+//! For IMAP, [`maildir_import`] and [`maildir_export`] have the folders, flags and UIDs of Dovecot.
+//!
 //! Messages keep every byte, except for their line ends: [`CrLf`] writes those of POP3, [`Lf`]
 //! those of files. A [`MessageDigest`] recognizes a message in any of these forms.
 //!
-//! Not in this crate, on purpose: folders and file names of a machine, clocks, decisions about what
-//! is imported.
+//! Not in this crate, on purpose: the file system, clocks, decisions about what is imported.
 //!
 //! Read first: [`maildir`].
 

@@ -1,6 +1,6 @@
 //! The store for one machine: keeps the promises of the store traits in one local folder.
 //!
-//! Mail is written once, read once or twice, removed. So bodies are written once, to append-only
+//! The text of a message never changes. So bodies are written once, to append-only
 //! files, the [`segment`]s; everything else is in an [`index`], whose atomic batches are the truth.
 //! Both are synced in parallel, once per group of mails, by the one [`writer`].
 //!

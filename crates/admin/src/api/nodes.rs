@@ -85,7 +85,7 @@ pub struct TrafficInfo {
 pub struct Minute {
     /// Messages that were stored.
     pub accepted: u64,
-    /// Replies of SMTP and POP3 that refused something.
+    /// Replies of SMTP, POP3 and IMAP that refused something.
     pub refused: u64,
     /// Messages that were completely sent by POP3.
     pub retrieved: u64,

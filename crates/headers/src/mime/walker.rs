@@ -1,6 +1,9 @@
 //! Walks through the parts of a message piece by piece, and reports them to a [`Visitor`].
 //!
 //! Headers are read line by line. In a body, only lines that begin with a hyphen are looked at.
+//!
+//! Surrogates have a walker of their own in `filter.rs`: their output must never change, so they
+//! cannot follow corrections of this one.
 
 use std::sync::LazyLock;
 

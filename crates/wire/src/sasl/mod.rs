@@ -1,4 +1,4 @@
-//! Both sides of SASL (RFC 4422 3), for SMTP (RFC 4954) and POP3 (RFC 5034).
+//! Both sides of SASL (RFC 4422 3), for SMTP (RFC 4954), POP3 (RFC 5034) and IMAP.
 //!
 //! The client's side is [`ClientExchange`]. All other types belong to the server's side.
 //!
