@@ -31,7 +31,7 @@ use cassmail_store::directory::{AddressEntry, Credentials, DomainEntry, Profile}
 use cassmail_store::encryption::{CurrentKey, KeyId, UsedKey};
 use cassmail_store::folders::{FolderEntry, SUBSCRIBED, UidEpoch};
 use cassmail_store::queue::QueueEntry;
-use cassmail_store::sets::{EpochStep, ItemSet, import_withdrawals_item};
+use cassmail_store::sets::{ItemSet, first_import_item, import_withdrawals_item};
 use cassmail_store::{ListedKind, Record as _, delivered_size, delivered_surrogate_size};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -157,8 +157,9 @@ pub fn salvage(folder: &Path, destination: SalvageDestination) -> Result<Salvage
     salvage.walk_all(&segments, Salvage::note_chunk)?;
     salvage.report.damage.clear();
     salvage.walk_all(&segments, Salvage::list)?;
+    salvage.change_import_ids(&segments);
     if format >= Format::IMAP {
-        salvage.forget_uids_and_folders(&segments);
+        salvage.end_epoch();
     }
     let report = salvage.finish()?;
     // From here on the folder is a store again.
@@ -446,24 +447,32 @@ impl<'a> Salvage<'a> {
         folder
     }
 
-    /// Records that the UIDs are lost, and that imported mail has left its folders. A new import has
-    /// to use other IDs, or it would take its messages for stored, and list none.
-    fn forget_uids_and_folders(&mut self, segments: &[(SegmentNumber, u64)]) {
+    /// Makes imports use other IDs from now on. Imported mail has left its folders, and a new import
+    /// would otherwise take its messages for stored, and list none.
+    fn change_import_ids(&mut self, segments: &[(SegmentNumber, u64)]) {
+        // The lost number counted from zero, or from the hash of an earlier salvage.
+        let withdrawals = xxh3_64(format!("{segments:?}").as_bytes());
+        for account in self.accounts_with_imports() {
+            let (name, value) = import_withdrawals_item(withdrawals);
+            self.put(item_key(&ItemSet::ImportOrigins(account), &name), value);
+        }
+    }
+
+    /// Records that clients may know UIDs that are lost, also under the UIDVALIDITY of an import.
+    fn end_epoch(&mut self) {
         let (key, value) = lost_epoch();
         self.put(key, value);
 
-        // The lost number counted from zero, or from the hash of an earlier salvage.
-        let withdrawals = xxh3_64(format!("{segments:?}").as_bytes());
-        let imported = self
-            .accounts
-            .iter()
-            .filter(|(_, found)| found.has_imported_mail);
-        for account in Vec::from_iter(imported.map(|(&account, _)| account)) {
-            let (name, value) = import_withdrawals_item(withdrawals);
-            self.put(item_key(&ItemSet::ImportOrigins(account), &name), value);
-            let (name, value) = EpochStep::FirstImport.item(UidEpoch(0));
+        for account in self.accounts_with_imports() {
+            let (name, value) = first_import_item(UidEpoch(0));
             self.put(item_key(&ItemSet::UidEpochs(account), &name), value);
         }
+    }
+
+    fn accounts_with_imports(&self) -> Vec<AccountId> {
+        let accounts = self.accounts.iter();
+        let imported = accounts.filter(|(_, found)| found.has_imported_mail);
+        imported.map(|(&account, _)| account).collect()
     }
 
     /// The head and the chunks of the same attempt; none if a chunk is missing.

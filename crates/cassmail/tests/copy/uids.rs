@@ -278,7 +278,17 @@ async fn a_copy_of_a_backup_has_its_flags_and_another_validity() {
         assert_eq!(copy(&backup, &target).await.new_validities, 2);
         let found = target.select().await;
         assert_ne!(found.validity, known.validity);
-        assert_eq!(found.messages, known.messages);
+        assert_eq!(found.messages.len(), known.messages.len());
+        for (uid, unique_id, attributes) in &known.messages {
+            let copy = found.messages.iter().find(|(_, id, _)| id == unique_id);
+            let (new_uid, _, new_attributes) = copy.unwrap();
+            assert_eq!(new_attributes, attributes);
+            assert!(if was_copied_before {
+                new_uid == uid
+            } else {
+                *new_uid >= known.uid_next
+            });
+        }
     }
     assert!(backup.uid_list().await.has_epoch_ended);
 }

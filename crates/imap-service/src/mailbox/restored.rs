@@ -5,39 +5,50 @@
 //! the restore has lost, which may be the last ones.
 
 use cassmail_store::StoreResult;
-use cassmail_store::sets::EpochStep;
+use cassmail_store::sets::{first_new_uid, put_first_new_uid};
 
 use super::Mailbox;
 use super::opening::OpenedFolder;
 
+/// Messages that lose their UIDs in one step, so that a large folder gets on despite failures.
+const PORTION_SIZE: usize = 1000;
+
 impl Mailbox {
-    /// Renumbers a folder unless that was done in this epoch. After an error, no client may see it.
+    /// Replaces the UIDs that are from before a restore. After an error, no client may see the
+    /// folder; the next call continues.
     pub(super) async fn renumber_restored(&self, folder: &OpenedFolder) -> StoreResult<()> {
         let epoch = folder.open.epoch();
-        // A copy or an import has chosen any other UIDVALIDITY, so that the UIDs stay.
-        let has_own_validity = folder.latest().validity() == epoch.default_validity(folder.key);
-        if !epoch.follows_another() || !has_own_validity {
+        if !epoch.replaces_uids_of(folder.key, folder.latest().validity()) {
             return Ok(());
         }
 
         // Two sessions that begin together would renumber the folder twice.
         let _turn = self.account.change.lock().await;
-        let step = EpochStep::Renumbering(folder.key);
-        if step.epoch(self.store(), self.account_id()).await? == Some(epoch) {
+        let store = self.store();
+        let account = self.account_id();
+        let first_new = match first_new_uid(store, account, folder.key, epoch).await? {
+            Some(uid) => uid,
+            None => {
+                let uid_next = folder.latest().uid_next();
+                put_first_new_uid(store, account, folder.key, epoch, uid_next).await?;
+                uid_next
+            }
+        };
+
+        let outdated: Vec<_> = {
+            let view = folder.latest();
+            let messages = view.messages().iter();
+            let old = messages.take_while(|message| message.uid < first_new);
+            old.map(|message| message.entry.id).collect()
+        };
+        if outdated.is_empty() {
             return Ok(());
         }
 
-        let ids = Vec::from_iter(
-            folder
-                .latest()
-                .messages()
-                .iter()
-                .map(|message| message.entry.id),
-        );
-        if !ids.is_empty() {
-            self.service.folders().renumber(folder.key, ids).await?;
-            folder.open.refresh().await?;
+        for portion in outdated.chunks(PORTION_SIZE) {
+            let folders = self.service.folders();
+            folders.renumber(folder.key, portion.to_vec()).await?;
         }
-        step.record(self.store(), self.account_id(), epoch).await
+        folder.open.refresh().await.map(drop)
     }
 }

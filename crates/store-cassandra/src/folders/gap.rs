@@ -17,6 +17,7 @@ const UIDS_PER_LOSS: i64 = 1 << 22;
 /// Why clients may know UIDs above the UIDNEXT of a folder.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Gap {
+    pub(super) epoch: UidEpoch,
     /// How often a data center was removed or found empty.
     pub(super) losses: usize,
     /// For how many of the losses the folder has skipped UIDs.
@@ -40,7 +41,8 @@ impl Gap {
         }
 
         let new_losses = self.losses.saturating_sub(self.covered_losses);
-        let seconds = i64::from(UidEpoch(0).lowest_new_uid(now).get());
+        let by_clock = UidEpoch(0).lowest_new_uid(now);
+        let seconds = i64::from(by_clock.max(self.epoch.lowest_new_uid(now)).get());
         let above_next = uid_next.saturating_add(distance_for(new_losses));
         let above_clock = seconds.saturating_add(distance_for(self.losses));
         above_next.max(above_clock).min(MAX_UID_NEXT)
@@ -60,6 +62,7 @@ mod tests {
     const NOW: UnixTime = UnixTime::from_secs(1_800_000_000);
 
     const AFTER_RESTORE: Gap = Gap {
+        epoch: UidEpoch(1),
         losses: 1,
         covered_losses: 1,
         may_be_restored: true,
@@ -84,8 +87,8 @@ mod tests {
     fn the_gap_for_a_loss_is_above_the_uids_of_a_restored_data_center() {
         let after_loss = Gap {
             losses: 2,
-            covered_losses: 1,
             may_be_restored: false,
+            ..AFTER_RESTORE
         };
         assert_eq!(
             after_loss.end(7, NOW),

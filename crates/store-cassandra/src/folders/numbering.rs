@@ -266,6 +266,7 @@ impl Numbering<'_> {
         let covered_losses = head.covered_losses(self.epoch);
         replicas.adopt_losses(covered_losses);
         let gap = Gap {
+            epoch: self.epoch,
             losses: replicas.losses(),
             covered_losses,
             may_be_restored: self.may_be_restored(head),

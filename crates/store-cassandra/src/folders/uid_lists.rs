@@ -93,6 +93,7 @@ impl Core {
 
         let uid_next = head.highest_next();
         let gap = epoch.map(|epoch| Gap {
+            epoch,
             losses: replicas.losses(),
             covered_losses: head.covered_losses(epoch),
             may_be_restored: false,
@@ -101,6 +102,7 @@ impl Core {
         let valid = |number| uid_of(number).ok_or_else(|| corrupt(LIST, "UIDNEXT is damaged"));
         Ok(UidList {
             validity: epoch.map(|epoch| epoch.validity_of(folder, head.chosen_validity)),
+            epoch,
             has_epoch_ended: false,
             uid_next: valid(uid_next)?,
             lowest_new_uid: valid(lowest_new_uid)?,

@@ -153,7 +153,9 @@ async fn begin_epoch(
         }
     };
 
-    let epoch = UidEpoch::beginning(options.clock.wall(), previous);
+    // Also without a known one, it follows another: only then does it win over that of a snapshot.
+    let previous = previous.unwrap_or(UidEpoch(0));
+    let epoch = UidEpoch::beginning(options.clock.wall(), Some(previous));
     let write_at = |level| schema::write_epoch(session, options, epoch, level);
     write_where_possible(write_at).await.map(Some)
 }

@@ -90,6 +90,7 @@ fn read_list(snapshot: &dyn Snapshot, folder: FolderKey) -> StoreResult<UidList>
     let uid_next = decode_uid_next(uid_next.as_deref()).ok_or_else(|| damaged_row(LIST))?;
     Ok(UidList {
         validity: epoch.map(|row| row.epoch.validity_of(folder, chosen)),
+        epoch: epoch.map(|row| row.epoch),
         has_epoch_ended: epoch.is_some_and(|row| row.has_ended),
         uid_next,
         lowest_new_uid: uid_next,

@@ -125,7 +125,8 @@ impl Copier<'_> {
             copied.is_complete = false;
             self.add_fault(CopyFault::UidList(address.clone()));
         }
-        self.copy_uid_list(stores, address, &copied, uid_list).await
+        self.copy_uid_list(stores, address, account, &copied, uid_list)
+            .await
     }
 
     /// Writes and verifies the messages. New ones get their flags and dates from `uid_list`.

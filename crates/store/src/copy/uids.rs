@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use cassmail_mail::{
-    Address, FlagChange, FolderKey, MessageId, SystemFlag, Uid, UidValidity, UnixTime,
+    AccountId, Address, FlagChange, FolderKey, MessageId, SystemFlag, Uid, UidValidity, UnixTime,
 };
 
 use super::{Copier, CopyError, CopyFault};
@@ -140,11 +140,18 @@ impl Copier<'_> {
         &self,
         stores: ImapStores<'_>,
         address: &Address,
+        account: AccountId,
         folder: &CopiedFolder,
         wanted: UidList,
     ) -> Result<(), CopyError> {
+        let is_outdated = wanted
+            .is_outdated(&**self.source, account, folder.key)
+            .await;
         let mut wanted = as_in_target(wanted, &folder.target_ids);
         let mut found = stores.target_list(folder.key).await?;
+        if is_outdated.map_err(CopyError::Source)? && uids(&found).next().is_none() {
+            forget_uids(&mut wanted, self.options.now);
+        }
         if self.mirror.is_none() {
             keep_undeleted(&mut wanted, &found);
         }
@@ -279,6 +286,15 @@ impl Copier<'_> {
             stores.hand_over(&handovers).await
         }
     }
+}
+
+/// Leaves the UIDs to the target, which gives them as a restored store would.
+fn forget_uids(wanted: &mut UidList, now: UnixTime) {
+    for entry in wanted.messages.values_mut() {
+        entry.uid = None;
+    }
+    let after_restore = UidEpoch::beginning(now, Some(UidEpoch(0)));
+    wanted.uid_next = wanted.uid_next.max(after_restore.lowest_new_uid(now));
 }
 
 /// Takes `\Deleted` off the messages that the target has without it. Its user may have undeleted

@@ -14,6 +14,10 @@ const RANGE: u64 = 1 << 30;
 /// The bit of an epoch which says that the store has had another one before.
 const FOLLOWS_ANOTHER: u32 = 1 << 30;
 
+/// How far the UIDs after a restore are above the seconds since 2026. Those of an imported folder
+/// are some millions above them.
+const RESTORE_GAP: u32 = 1 << 27;
+
 /// Maximum number of seconds by which an epoch follows one that is ahead of the clock.
 const MAX_STEP: u64 = 10_000;
 
@@ -63,6 +67,12 @@ impl UidEpoch {
         UidValidity(NonZeroU32::MIN.saturating_add(sum))
     }
 
+    /// Whether a folder with this UIDVALIDITY gets new UIDs in this epoch. A copy or an import has
+    /// chosen any other than the default one, so that the UIDs stay.
+    pub fn replaces_uids_of(self, folder: FolderKey, validity: UidValidity) -> bool {
+        self.follows_another() && validity == self.default_validity(folder)
+    }
+
     /// The seconds since the epoch has begun.
     pub fn age(self, now: UnixTime) -> u32 {
         let seconds = now.since(self.begins_at()).as_secs().min(RANGE);
@@ -74,15 +84,15 @@ impl UidEpoch {
     /// A store cannot notice that its files were replaced by a snapshot. But few folders get more
     /// than a message each second, so the UIDs that it has forgotten are below this one.
     ///
-    /// An epoch that follows another counts from 2026, which is above the UIDs of all earlier ones.
-    /// mbsync ignores a new UIDVALIDITY of an empty folder, and fetches only above its highest UID.
+    /// An epoch that follows another begins above the UIDs of all earlier ones: mbsync ignores a
+    /// new UIDVALIDITY of an empty folder, and fetches only above the highest UID that it has seen.
     pub fn lowest_new_uid(self, now: UnixTime) -> Uid {
-        let counted_from = if self.follows_another() {
-            Self(0)
+        let number = if self.follows_another() {
+            Self(0).age(now) + RESTORE_GAP
         } else {
-            self
+            self.age(now)
         };
-        Uid::new(counted_from.age(now)).unwrap_or(Uid::FIRST)
+        Uid::new(number).unwrap_or(Uid::FIRST)
     }
 
     fn second(self) -> u32 {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use cassmail_mail::{Attributes, FolderKey, MessageId, Uid, UidValidity};
+use cassmail_mail::{AccountId, Attributes, FolderKey, MessageId, Uid, UidValidity};
 
 use super::UidEpoch;
+use crate::sets::first_new_uid;
 use crate::{ErrorKind, Store, StoreFuture, StoreResult};
 
 /// The verbs with which a mail folder keeps its UIDs when it moves to another store.
@@ -54,6 +55,8 @@ pub trait UidLists: Send + Sync {
 pub struct UidList {
     /// The latest UIDVALIDITY of the folder; none if the store has had no epoch.
     pub validity: Option<UidValidity>,
+    /// The latest epoch of the store.
+    pub epoch: Option<UidEpoch>,
     /// Whether the epoch has ended, as in a backup: clients may know later UIDs under `validity`.
     pub has_epoch_ended: bool,
     /// The highest UIDNEXT that the store knows to have been shown.
@@ -62,6 +65,28 @@ pub struct UidList {
     pub lowest_new_uid: Uid,
     /// All messages of the folder.
     pub messages: BTreeMap<MessageId, UidListEntry>,
+}
+
+impl UidList {
+    /// Whether the UIDs are from before a backup or a restore, and will be replaced when the folder
+    /// is next opened. Clients that get them under a new UIDVALIDITY may take that for a mistake.
+    pub async fn is_outdated(
+        &self,
+        store: &dyn Store,
+        account: AccountId,
+        folder: FolderKey,
+    ) -> StoreResult<bool> {
+        let Some((epoch, validity)) = self.epoch.zip(self.validity) else {
+            return Ok(false);
+        };
+        if self.has_epoch_ended || !epoch.replaces_uids_of(folder, validity) {
+            return Ok(self.has_epoch_ended);
+        }
+
+        let first_new = first_new_uid(store, account, folder, epoch).await?;
+        let mut uids = self.messages.values().filter_map(|entry| entry.uid);
+        Ok(first_new.is_none_or(|first_new| uids.any(|uid| uid < first_new)))
+    }
 }
 
 /// What IMAP stores of a folder in this data center; none if it stores nothing, or the folder does

@@ -33,6 +33,7 @@ impl UidLists for MemoryStore {
                 validity: data
                     .uid_epoch
                     .map(|epoch| epoch.validity_of(folder, chosen)),
+                epoch: data.uid_epoch,
                 has_epoch_ended: false,
                 uid_next: data.uid_next(folder),
                 lowest_new_uid: data.uid_next(folder),

@@ -61,7 +61,9 @@ pub use signing_keys::{
 };
 pub use sts_policies::{StoredStsPolicy, change_sts_policies, put_sts_policies, sts_policies};
 pub use tls_sessions::{TlsDay, TlsFailures, TlsSessions, add_tls_sessions, tls_sessions};
-pub use uid_epochs::EpochStep;
+pub use uid_epochs::{
+    first_import_epoch, first_import_item, first_new_uid, put_first_import_epoch, put_first_new_uid,
+};
 pub use user_page::{
     StoredCode, StoredRenaming, StoredSession, UserPageItem, put_user_page_items, user_page_items,
 };

@@ -230,7 +230,7 @@ item_sets! {
         { page_size: LARGE_PAGE_SIZE }
     /// An item for each imported folder with its old UIDs, until the mailbox is opened.
     ImportedUids(id: AccountId) = "imported-uids/{id}", "the imported UIDs" { page_size: 4 }
-    /// An item for each folder that has got new UIDs after a restore, and one for the first import
+    /// An item for each folder that was opened after a restore, and one for the first import
     /// of folders, each with the epoch of that time.
     UidEpochs(id: AccountId) = "uid-epochs/{id}", "the epochs of UIDs" { is_copied: false }
     /// An item for each message that IMAP could not send, with the time of the last attempt.

@@ -231,6 +231,20 @@ async fn a_restored_store_hands_over_no_uids_since_it_may_have_done_so_before() 
 }
 
 #[tokio::test]
+async fn after_a_restore_an_imported_folder_gives_uids_far_above_those_that_are_forgotten() {
+    let folder = tempfile::tempdir().unwrap();
+    let [_, node] = TestNode::on_each_store(folder.path()).await;
+    add_ann(&node).await;
+    let old = OldServer::with_mail(&["INBOX"]);
+    old.import(&node, Opening::Now).await.unwrap();
+    let in_backup = uid_next(&node).await;
+
+    let node = node.restored(folder.path()).await;
+
+    assert!(uid_next(&node).await > in_backup + 1_000_000);
+}
+
+#[tokio::test]
 async fn an_import_after_a_salvage_fills_the_folders_again() {
     let folder = tempfile::tempdir().unwrap();
     let [_, node] = TestNode::on_each_store(folder.path()).await;

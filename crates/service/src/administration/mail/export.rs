@@ -121,8 +121,16 @@ impl MailboxExport {
         let user = &folder.address;
         tracing::info!(event = event::MAILBOX_READ, %user, messages = entries.len());
 
-        let current = uid_list.as_ref().filter(|list| !list.has_epoch_ended);
-        let uids = current.and_then(|list| Some((list.validity?, list.lowest_new_uid)));
+        let mut uids = None;
+        if let Some(list) = &uid_list
+            && !list
+                .is_outdated(&**store, folder.receiver.account, folder.key)
+                .await?
+        {
+            uids = list
+                .validity
+                .map(|validity| (validity, list.lowest_new_uid));
+        }
         let mut known = uid_list.map_or_default(|list| list.messages);
         let export = |entry: MaildropEntry| {
             let found = known.remove(&entry.id);

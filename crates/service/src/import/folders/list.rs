@@ -9,8 +9,8 @@ use cassmail_store::folders::{
     put_folder_entries, put_subscription, subscriptions, uid_list_if_any,
 };
 use cassmail_store::sets::{
-    EpochStep, ImportDigest, ImportedFolder, imported_folders, put_imported_folders,
-    put_imported_uids,
+    ImportDigest, ImportedFolder, first_import_epoch, imported_folders, put_first_import_epoch,
+    put_imported_folders, put_imported_uids,
 };
 
 use super::{UniqueIdScope, placement};
@@ -103,12 +103,8 @@ impl Importer {
 
         let store = &*self.administration.store;
         let account = comparison.here.account();
-        if EpochStep::FirstImport
-            .epoch(store, account)
-            .await?
-            .is_none()
-        {
-            EpochStep::FirstImport.record(store, account, epoch).await?;
+        if first_import_epoch(store, account).await?.is_none() {
+            put_first_import_epoch(store, account, epoch).await?;
         }
 
         // A folder is recorded last, so that an interrupted run takes all of its steps again.

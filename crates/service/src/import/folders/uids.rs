@@ -11,7 +11,7 @@ use cassmail_store::folders::{
     AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList, replace_flags,
 };
 use cassmail_store::sets::{
-    EpochStep, ImportDigest, ImportedFolder, ImportedUids, OldNumbering, imported_folders,
+    ImportDigest, ImportedFolder, ImportedUids, OldNumbering, first_import_epoch, imported_folders,
     imported_uids, put_imported_uids,
 };
 use cassmail_store::{ErrorKind, StoreResult, Timeout};
@@ -99,7 +99,7 @@ impl Importer {
         let gap = gap_at(now, entry.map_or(1, |entry| entry.generation()));
 
         // The store was restored since then, and may have forgotten an opening with its new UIDs.
-        let first_import = EpochStep::FirstImport.epoch(store, account).await?;
+        let first_import = first_import_epoch(store, account).await?;
         let may_repeat_uids = first_import.is_some_and(|first| first != epoch);
 
         let mut renumbered = Vec::new();
