@@ -141,13 +141,6 @@ async fn list(
     headers: Option<String>,
     json: bool,
 ) -> Outcome {
-    // The list has only the INBOX, which must not pass for the whole trash.
-    let mut unlisted = 0;
-    if folder.is_none() && !json {
-        let all = Query(TrashFilter::default());
-        unlisted = call(client, &trash::SIZE, [address], &all).await?.messages;
-    }
-
     let header_names = headers.clone().unwrap_or_default().to_ascii_lowercase();
     let limit = if headers.is_some() {
         PAGE_SIZE_WITH_HEADERS
@@ -163,11 +156,13 @@ async fn list(
 
     loop {
         let page = call(client, &trash::LIST, [address], &query).await?;
-        if page.is_empty() && query.after.is_none() && !json && unlisted == 0 {
-            print::remark("the trash is empty");
+        if page.is_empty() && query.after.is_none() && !json {
+            print::remark(match query.folder {
+                Some(_) => "the trash is empty for this folder",
+                None => "the trash is empty for the INBOX; cassmail mailbox folders shows all",
+            });
         }
         for message in &page {
-            unlisted = unlisted.saturating_sub(1);
             if json {
                 print::data(&message.json);
             } else {
@@ -177,19 +172,10 @@ async fn list(
 
         // Only a full page can be followed by another.
         let Some(last) = page.get(limit - 1) else {
-            break;
+            return Ok(());
         };
         query.after = Some(last.position.clone());
     }
-
-    if unlisted > 0 {
-        print::remark(format!(
-            "the trash has {} from other folders than the INBOX; cassmail mailbox folders names \
-             them, and --folder lists one",
-            print::count(unlisted, "message", "messages")
-        ));
-    }
-    Ok(())
 }
 
 fn line(message: &TrashedMessage, header_names: &str) -> String {

@@ -186,12 +186,7 @@ fn the_trash_of_a_deleted_folder_is_listed_and_restored_after_its_name_is_used_a
     client.command("CREATE Work");
 
     let of_inbox = server.run(&["trash", "list", BOB]);
-    assert!(
-        of_inbox
-            .stderr
-            .starts_with("the trash has 1 message from other folders"),
-        "{of_inbox:?}"
-    );
+    assert!(of_inbox.stderr.contains("mailbox folders"), "{of_inbox:?}");
 
     let listing = server.run(&["trash", "list", BOB, "--folder", "Work"]);
     let (id, _) = listing.done().split_once('\t').unwrap();
