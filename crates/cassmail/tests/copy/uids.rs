@@ -294,6 +294,31 @@ async fn a_copy_of_a_backup_has_its_flags_and_another_validity() {
 }
 
 #[tokio::test]
+async fn a_restored_store_hands_on_no_uids_that_it_would_replace() {
+    let folder = tempfile::tempdir().unwrap();
+    let live = Arc::new(embedded(folder.path()));
+    let source = Inbox::used_in(Arc::clone(&live) as _).await;
+    let known = source.select().await;
+    assert!(live.reset_uids().await.unwrap());
+    live.close().await.unwrap();
+
+    let restored = source.copy_in(&(Arc::new(embedded(folder.path())) as _));
+    let later = UnixTime::from_secs(1_800_000_100);
+    restored.folders().begin_uids(later).await.unwrap();
+    let target = source.copy_in(&memory());
+    copy(&restored, &target).await;
+
+    let found = target.select().await;
+    assert_eq!(found.messages.len(), known.messages.len());
+    assert!(
+        found
+            .messages
+            .iter()
+            .all(|&(uid, ..)| uid >= known.uid_next)
+    );
+}
+
+#[tokio::test]
 async fn a_reset_and_a_restore_change_the_validity_of_a_copied_folder() {
     let folder = tempfile::tempdir().unwrap();
     let [data, backup] = ["data", "backup"].map(|name| folder.path().join(name));

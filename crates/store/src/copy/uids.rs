@@ -144,12 +144,14 @@ impl Copier<'_> {
         folder: &CopiedFolder,
         wanted: UidList,
     ) -> Result<(), CopyError> {
-        let is_outdated = wanted
-            .is_outdated(&**self.source, account, folder.key)
-            .await;
+        // A first pass reads a backup, too, but the last one then confirms its UIDs.
+        let awaits_renumbering = wanted.awaits_renumbering(&**self.source, account, folder.key);
+        let is_outdated = awaits_renumbering.await.map_err(CopyError::Source)?
+            || (wanted.has_epoch_ended && self.is_final());
+
         let mut wanted = as_in_target(wanted, &folder.target_ids);
         let mut found = stores.target_list(folder.key).await?;
-        if is_outdated.map_err(CopyError::Source)? && uids(&found).next().is_none() {
+        if is_outdated && uids(&found).next().is_none() {
             forget_uids(&mut wanted, self.options.now);
         }
         if self.mirror.is_none() {
@@ -195,6 +197,11 @@ impl Copier<'_> {
         .await
     }
 
+    /// Whether no other pass follows.
+    fn is_final(&self) -> bool {
+        self.mirror.is_none_or(|mirror| mirror.pass.is_last)
+    }
+
     async fn update_flags(
         &self,
         stores: ImapStores<'_>,
@@ -228,10 +235,9 @@ impl Copier<'_> {
         has_same_uids: bool,
     ) -> Result<(), CopyError> {
         let is_last_pass = self.mirror.is_some_and(|mirror| mirror.pass.is_last);
-        let is_final = is_last_pass || self.mirror.is_none();
         let is_shared = wanted.validity.is_some() && found.validity == wanted.validity;
 
-        if let Some(validity) = wanted.validity.filter(|_| is_final) {
+        if let Some(validity) = wanted.validity.filter(|_| self.is_final()) {
             if has_same_uids && !wanted.has_epoch_ended {
                 self.handovers.lock().push(Handover {
                     folder,

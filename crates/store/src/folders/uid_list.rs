@@ -68,9 +68,9 @@ pub struct UidList {
 }
 
 impl UidList {
-    /// Whether the UIDs are from before a backup or a restore, and will be replaced when the folder
-    /// is next opened. Clients that get them under a new UIDVALIDITY may take that for a mistake.
-    pub async fn is_outdated(
+    /// Whether the UIDs are from before a restore, and will be replaced when the folder is next
+    /// opened. Clients that get them under a new UIDVALIDITY may take that for a mistake.
+    pub async fn awaits_renumbering(
         &self,
         store: &dyn Store,
         account: AccountId,
@@ -79,8 +79,8 @@ impl UidList {
         let Some((epoch, validity)) = self.epoch.zip(self.validity) else {
             return Ok(false);
         };
-        if self.has_epoch_ended || !epoch.replaces_uids_of(folder, validity) {
-            return Ok(self.has_epoch_ended);
+        if !epoch.replaces_uids_of(folder, validity) {
+            return Ok(false);
         }
 
         let first_new = first_new_uid(store, account, folder, epoch).await?;

@@ -123,8 +123,9 @@ impl MailboxExport {
 
         let mut uids = None;
         if let Some(list) = &uid_list
+            && !list.has_epoch_ended
             && !list
-                .is_outdated(&**store, folder.receiver.account, folder.key)
+                .awaits_renumbering(&**store, folder.receiver.account, folder.key)
                 .await?
         {
             uids = list

@@ -101,7 +101,7 @@ fn mbsync_stops_after_a_restore_of_the_store() {
     server.administer(&["store", "reset-uids", "--data", &data], "");
     server.start_again();
 
-    let report = synchronize(&server).text();
+    let report = synchronize(&server).stderr;
     assert!(
         report.contains("Unable to recover from UIDVALIDITY change"),
         "{report}"
