@@ -13,6 +13,10 @@ const ADDITIONAL: &[(&str, &str)] = &[
         "Content-Type: text/plain; name=two words; title=a/b; charset=utf-8\n\nbody\n",
     ),
     (
+        "charset-extended",
+        "Content-Type: text/plain; charset*=us-ascii''utf-8\n\nbody\n",
+    ),
+    (
         "header-before-delimiter",
         "Content-Type: multipart/mixed; boundary=b\n\n--b\nContent-Type: text/html\n--b\n\
          Content-Type: message/rfc822\n\nSubject: inner\n--b--\n",
