@@ -3,7 +3,7 @@
 //! A [`Target`] is a plain function over bytes that panics when something that must always hold
 //! does not. Two drivers call the same functions: the one of this crate, on stable Rust, which
 //! mutates seeds at random (`cargo lab fuzz`, ten seconds each in CI), and libFuzzer, which is
-//! guided by coverage (`cargo lab fuzz guided`, in the workspace `fuzz/`, on nightly Rust).
+//! guided by coverage (`cargo lab fuzz guided`, in the workspace `fuzz/`).
 //!
 //! Every finding becomes a transcript or a test next to the code before it is fixed.
 //!

@@ -99,20 +99,14 @@ fn place() -> PathBuf {
 }
 
 fn build() -> Command {
-    let mut command = Command::new("rustup");
+    let mut command = Command::new("cargo");
     command
-        .args([
-            "run",
-            "nightly",
-            "cargo",
-            "build",
-            "--release",
-            "--target",
-            PLATFORM,
-        ])
+        .args(["build", "--release", "--target", PLATFORM])
         .args(["--manifest-path", "fuzz/Cargo.toml", "--target-dir"])
         .arg(place().join("build"))
         .current_dir(root())
+        // The sanitizer is unstable. This enables it in the toolchain of the project.
+        .env("RUSTC_BOOTSTRAP", "1")
         .env("RUSTFLAGS", FLAGS);
     for (name, _) in std::env::vars_os() {
         let name_text = name.to_string_lossy();

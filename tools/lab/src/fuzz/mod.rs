@@ -1,5 +1,4 @@
-//! Fuzzing of every parser and session: with random input on stable Rust, and guided by coverage on
-//! nightly Rust.
+//! Fuzzing of every parser and session: with random input, or guided by coverage.
 
 mod guided;
 mod outcome;
@@ -23,7 +22,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Mode {
-    /// Fuzz guided by coverage: libFuzzer on nightly Rust, with the address sanitizer.
+    /// Fuzz guided by coverage: libFuzzer with the address sanitizer.
     Guided(guided::Arguments),
 }
 
