@@ -447,8 +447,8 @@ impl<'a> Salvage<'a> {
         folder
     }
 
-    /// Makes imports use other IDs from now on. Imported mail has left its folders, and a new import
-    /// would otherwise take its messages for stored, and list none.
+    /// Makes imports use other IDs from now on. Imported mail has left its folders, and a new
+    /// import would otherwise take its messages for stored, and list none.
     fn change_import_ids(&mut self, segments: &[(SegmentNumber, u64)]) {
         // The lost number counted from zero, or from the hash of an earlier salvage.
         let withdrawals = xxh3_64(format!("{segments:?}").as_bytes());

@@ -49,7 +49,7 @@ impl UidEpoch {
         Self(previous.second().saturating_add(step) | FOLLOWS_ANOTHER)
     }
 
-    /// Whether the store was restored or reset, so that clients may know UIDs that it has forgotten.
+    /// Whether the store was restored or reset, so that clients may know UIDs that it has lost.
     pub fn follows_another(self) -> bool {
         self.0 & FOLLOWS_ANOTHER != 0
     }
