@@ -191,7 +191,7 @@ async fn daily_commands_cost_the_same_in_a_larger_domain() {
         };
         costs.push(server.cost(Box::pin(commands)).await);
     }
-    assert_eq!(costs, [241; 2]);
+    assert_eq!(costs, [242; 2]);
 }
 
 #[tokio::test]
