@@ -156,7 +156,8 @@ fn decide(
     imported: &ImportedMessages,
     again: bool,
 ) -> (RestoreOutcome, Uidl, u64) {
-    let (mut unique_id, mut restorations) = (entry.uidl(), 0_u64);
+    let mut unique_id = entry.uidl();
+    let mut restorations = 0_u64;
     while !is_listed(&unique_id) {
         // Only what all copies of the message have in common counts: not its ID or time.
         let next = MessageId::of_origin(

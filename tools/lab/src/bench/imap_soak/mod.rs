@@ -131,7 +131,7 @@ fn kill_repeatedly(
     Ok(kills)
 }
 
-/// Lets this time pass. If there are two data centers, they are cut apart for the middle of it.
+/// Lets this time pass. If there are two data centers, they are cut apart after a third.
 fn cut_once(scene: &Scene, servers: &Servers, duration: Duration) -> Result<()> {
     // What killed servers have left unfinished is completed within this time.
     thread::sleep(duration / 3);
