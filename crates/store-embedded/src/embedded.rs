@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use crate::disk::{Ballast, Disk, FolderDisk};
 use crate::erasure::Eraser;
 use crate::folder::{Folder, Lock};
+use crate::folders::was_used;
 use crate::format::{Format, FormatFile};
 use crate::index::{FjallIndex, Index};
 use crate::recovery::{self, RecoveredStore};
@@ -271,7 +272,8 @@ fn assemble(
         count,
     } = recovery::recover(&disk, &*index, store, options.segment_size)?;
     let segment_cache = SegmentCache::new(Arc::clone(&disk), store, options.open_files);
-    let shared = Shared::new(disk, segment_cache, format_file, chunk, options);
+    let was_used = was_used(&*index.snapshot()).map_err(OpenError::other("read the index"))?;
+    let shared = Shared::new(disk, segment_cache, format_file, chunk, was_used, options);
     // Unique as long as fewer than 2^32 messages are received between two openings, and harmless
     // after that: the number only tells attempts at the same message apart.
     shared.begin_attempts_at(count << 32);

@@ -43,6 +43,8 @@ pub(crate) struct Shared {
     pub(crate) keyring: Keyring,
     /// Bytes of a large message that go into one record.
     pub(crate) chunk: usize,
+    /// Whether the store had mail or an epoch of UIDs when it was opened, as a restored one has.
+    pub(crate) was_used: bool,
     pub(crate) disk: Arc<dyn Disk>,
     /// Changes after each step of maintenance, and when maintenance stops.
     pub(crate) maintained: watch::Sender<()>,
@@ -79,6 +81,7 @@ impl Shared {
         segment_cache: SegmentCache,
         format_file: FormatFile,
         chunk: usize,
+        was_used: bool,
         how: &crate::Options,
     ) -> Self {
         Self {
@@ -93,6 +96,7 @@ impl Shared {
             codec: how.codec,
             keyring: how.keyring.clone(),
             chunk,
+            was_used,
             disk,
             maintained: watch::Sender::new(()),
             published: Mutex::default(),

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use cassmail_mail::UnixTime;
+use cassmail_mail::{Uid, UnixTime};
 use cassmail_store::StoreResult;
 use cassmail_store::folders::UidEpoch;
 
@@ -13,7 +13,7 @@ use super::open_folders::Numbering;
 use crate::Embedded;
 use crate::decode::Decoder;
 use crate::format::Format;
-use crate::index::{IndexRow, Space};
+use crate::index::{IndexError, IndexRow, Snapshot, Space};
 use crate::rows::{meta, meta_key};
 use crate::shared::{Shared, Verb};
 use crate::writer::Group;
@@ -64,9 +64,26 @@ pub(super) async fn begin(shared: &Arc<Shared>, now: UnixTime) -> StoreResult<Ui
 
     shared.open_folders.begin_numbering(Numbering {
         epoch,
-        lowest_new_uid: epoch.lowest_new_uid(now),
+        lowest_new_uid: lowest_new_uid(shared, epoch, now),
     });
     Ok(epoch)
+}
+
+/// A backup from before the first login knows of no earlier epoch, and would give its mail the same
+/// UIDs again, which misleads mbsync. So only a new store begins below the seconds since 2026.
+fn lowest_new_uid(shared: &Shared, epoch: UidEpoch, now: UnixTime) -> Uid {
+    let of_epoch = epoch.lowest_new_uid(now);
+    if shared.was_used {
+        of_epoch.max(UidEpoch(0).lowest_new_uid(now))
+    } else {
+        of_epoch
+    }
+}
+
+/// Whether an index has mail or an epoch.
+pub(crate) fn was_used(snapshot: &dyn Snapshot) -> Result<bool, IndexError> {
+    let has_epoch = snapshot.get(Space::Meta, meta::UID_EPOCH)?.is_some();
+    Ok(has_epoch || snapshot.last(Space::Maildrop)?.is_some())
 }
 
 /// Whether an epoch has ever begun.

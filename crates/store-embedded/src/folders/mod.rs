@@ -31,7 +31,7 @@ use cassmail_store::folders::{
 };
 use cassmail_store::{ErrorKind, StoreError, StoreFuture, Timeout};
 
-pub(crate) use self::epoch::{lost_epoch, with_ended_epoch};
+pub(crate) use self::epoch::{lost_epoch, was_used, with_ended_epoch};
 pub(crate) use self::open_folders::OpenFolders;
 use self::open_folders::SharedFolder;
 use self::ownership::{folder_exists, ownership_rows};

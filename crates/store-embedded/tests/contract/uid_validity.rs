@@ -71,7 +71,7 @@ async fn a_restart_and_the_making_of_a_backup_change_nothing() {
 }
 
 #[tokio::test]
-async fn a_backup_from_before_imap_has_a_higher_validity() {
+async fn a_backup_from_before_imap_has_a_higher_validity_and_higher_uids() {
     let folder = tempfile::tempdir().unwrap();
     let (test, alice) = store_with_mail(&folder.path().join("data")).await;
     let backup = folder.path().join("backup");
@@ -82,6 +82,30 @@ async fn a_backup_from_before_imap_has_a_higher_validity() {
     let restored = first_view(&backup, alice, second(1)).await;
     assert!(restored.validity() > served.validity());
     assert_eq!(restored.messages().len(), 2);
+    assert!(restored.messages()[0].uid >= served.uid_next());
+}
+
+#[tokio::test]
+async fn a_snapshot_without_mail_gives_higher_uids_than_were_given_after_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let test = TestStore::open(&data);
+    let alice = test.account("alice").await;
+    test.view(alice, second(0)).await;
+    test.store.close().await.unwrap();
+    let snapshot = folder.path().join("snapshot");
+    copy_files(&data, &snapshot);
+
+    let test = TestStore::open(&data);
+    test.deliver_many(alice, 1, 1000).await;
+    test.store.close().await.unwrap();
+    let served = first_view(&data, alice, second(10)).await;
+
+    let test = TestStore::open(&snapshot);
+    test.deliver_many(alice, 1, 1000).await;
+    let restored = test.view(alice, second(20)).await;
+    assert!(restored.messages()[0].uid >= served.uid_next());
+    test.store.close().await.unwrap();
 }
 
 #[tokio::test]
