@@ -279,18 +279,56 @@ async fn a_copy_of_a_backup_has_its_flags_and_another_validity() {
         let found = target.select().await;
         assert_ne!(found.validity, known.validity);
         assert_eq!(found.messages.len(), known.messages.len());
-        for (uid, unique_id, attributes) in &known.messages {
+        for (_, unique_id, attributes) in &known.messages {
             let copy = found.messages.iter().find(|(_, id, _)| id == unique_id);
             let (new_uid, _, new_attributes) = copy.unwrap();
             assert_eq!(new_attributes, attributes);
-            assert!(if was_copied_before {
-                new_uid == uid
-            } else {
-                *new_uid >= known.uid_next
-            });
+            assert!(*new_uid >= known.uid_next);
         }
     }
     assert!(backup.uid_list().await.has_epoch_ended);
+}
+
+#[tokio::test]
+async fn a_last_pass_from_a_backup_replaces_the_uids_of_the_earlier_passes() {
+    let folder = tempfile::tempdir().unwrap();
+    let live = Arc::new(embedded(&folder.path().join("data")));
+    let source = Inbox::used_in(Arc::clone(&live) as _).await;
+    let known = source.select().await;
+    let backup_folder = folder.path().join("backup");
+    live.backup(backup_folder.clone()).await.unwrap();
+    let backup = source.copy_in(&(Arc::new(embedded(&backup_folder)) as _));
+
+    let target_store = embedded(&folder.path().join("target"));
+    let target = source.copy_in(&(Arc::new(target_store) as _));
+    pass(&backup, &target, false).await;
+    assert_eq!(pass(&backup, &target, true).await.faults, []);
+
+    let found = target.select().await;
+    assert_ne!(found.validity, known.validity);
+    assert_eq!(found.messages.len(), known.messages.len());
+    for (uid, ..) in found.messages {
+        assert!(uid >= known.uid_next);
+    }
+}
+
+#[tokio::test]
+async fn a_copy_of_a_newer_backup_brings_its_flags() {
+    let folder = tempfile::tempdir().unwrap();
+    let live = Arc::new(embedded(&folder.path().join("data")));
+    let source = Inbox::used_in(Arc::clone(&live) as _).await;
+    let target = source.copy_in(&memory());
+
+    for keyword in ["Work", "Home"] {
+        source.set_flags(id(5), keyword).await;
+        let backup_folder = folder.path().join(keyword);
+        live.backup(backup_folder.clone()).await.unwrap();
+        let backup = source.copy_in(&(Arc::new(embedded(&backup_folder)) as _));
+
+        assert_eq!(copy(&backup, &target).await.faults, []);
+        let flags = &target.uid_list().await.messages[&id(5)].attributes.flags;
+        assert_eq!(flags.to_string(), keyword);
+    }
 }
 
 #[tokio::test]

@@ -5,13 +5,11 @@
 //! the restore has lost, which may be the last ones.
 
 use cassmail_store::StoreResult;
+use cassmail_store::folders::MAX_RENUMBERED_AT_ONCE;
 use cassmail_store::sets::{first_new_uid, put_first_new_uid};
 
 use super::Mailbox;
 use super::opening::OpenedFolder;
-
-/// Messages that lose their UIDs in one step, so that a large folder gets on despite failures.
-const PORTION_SIZE: usize = 1000;
 
 impl Mailbox {
     /// Replaces the UIDs that are from before a restore. After an error, no client may see the
@@ -45,7 +43,7 @@ impl Mailbox {
             return Ok(());
         }
 
-        for portion in outdated.chunks(PORTION_SIZE) {
+        for portion in outdated.chunks(MAX_RENUMBERED_AT_ONCE) {
             let folders = self.service.folders();
             folders.renumber(folder.key, portion.to_vec()).await?;
         }

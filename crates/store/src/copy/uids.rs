@@ -3,7 +3,8 @@
 //! 1. **The target adopts the UIDs** if it has all messages of the source, and if its own UIDs are
 //!    an earlier state of the source's. So it only does what a refresh might have done, and is
 //!    right for clients that have seen it, wherever the copy is interrupted.
-//! 2. **Flags are updated**, and everything is read back.
+//! 2. **Flags are updated**, and everything is read back. If the source is a backup and no other
+//!    pass follows, the target then gives its UIDs up again.
 //! 3. **The UIDVALIDITY is handed over** when the whole copy has no fault, for each folder whose
 //!    UIDs are equal. The source's epoch ends, so only one store gives UIDs under it. In each
 //!    other case the target must not have the source's, which it may have from an earlier copy.
@@ -16,7 +17,10 @@ use cassmail_mail::{
 };
 
 use super::{Copier, CopyError, CopyFault};
-use crate::folders::{AdoptedUids, ChosenValidity, MailFolders, UidEpoch, UidList, replace_flags};
+use crate::folders::{
+    AdoptedUids, ChosenValidity, MAX_RENUMBERED_AT_ONCE, MailFolders, UidEpoch, UidList,
+    replace_flags,
+};
 use crate::{ErrorKind, Store, StoreFuture};
 
 /// The mail folders of both stores, if the source has anything of IMAP.
@@ -89,12 +93,45 @@ impl<'c> ImapStores<'c> {
         if missing.uid_next == found.uid_next {
             return Ok(true);
         }
+        self.try_to_adopt(folder, missing).await
+    }
 
-        match self.target.adopt_uids(folder, missing).await {
+    /// Returns false if the target has given other UIDs meanwhile.
+    async fn try_to_adopt(&self, folder: FolderKey, uids: AdoptedUids) -> Result<bool, CopyError> {
+        match self.target.adopt_uids(folder, uids).await {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::Conflict => Ok(false),
             Err(error) => Err(CopyError::Target(error)),
         }
+    }
+
+    /// Lets the target give new and higher UIDs, as a restored store does. With those of the
+    /// source, mbsync would ignore a new UIDVALIDITY, and delete its copies of lost mail.
+    async fn renumber(
+        &self,
+        folder: FolderKey,
+        wanted: &UidList,
+        found: &UidList,
+        now: UnixTime,
+    ) -> Result<(), CopyError> {
+        let after_restore = UidEpoch::beginning(now, Some(UidEpoch(0))).lowest_new_uid(now);
+        let gap = AdoptedUids {
+            source: 0,
+            uids: BTreeMap::new(),
+            uid_next: wanted.uid_next.max(after_restore),
+        };
+        if gap.uid_next > found.uid_next {
+            self.try_to_adopt(folder, gap).await?;
+        }
+
+        if uids(found).any(|(id, uid)| uid_of(wanted, id) == Some(uid)) {
+            let ids: Vec<_> = uids(found).map(|(id, _)| id).collect();
+            for portion in ids.chunks(MAX_RENUMBERED_AT_ONCE) {
+                let renumbered = self.target.renumber(folder, portion.to_vec()).await;
+                renumbered.map_err(CopyError::Target)?;
+            }
+        }
+        Ok(())
     }
 
     /// Gives a folder of the target a UIDVALIDITY that no client knows.
@@ -144,16 +181,12 @@ impl Copier<'_> {
         folder: &CopiedFolder,
         wanted: UidList,
     ) -> Result<(), CopyError> {
-        // A first pass reads a backup, too, but the last one then confirms its UIDs.
         let awaits_renumbering = wanted.awaits_renumbering(&**self.source, account, folder.key);
-        let is_outdated = awaits_renumbering.await.map_err(CopyError::Source)?
-            || (wanted.has_epoch_ended && self.is_final());
+        let may_lack_mail =
+            awaits_renumbering.await.map_err(CopyError::Source)? || wanted.has_epoch_ended;
 
         let mut wanted = as_in_target(wanted, &folder.target_ids);
         let mut found = stores.target_list(folder.key).await?;
-        if is_outdated && uids(&found).next().is_none() {
-            forget_uids(&mut wanted, self.options.now);
-        }
         if self.mirror.is_none() {
             keep_undeleted(&mut wanted, &found);
         }
@@ -168,8 +201,10 @@ impl Copier<'_> {
 
         let keeps_uids =
             folder.is_complete && stores.adopt_uids(folder.key, &wanted, &found).await?;
-        // A plain copy only adds to a folder that has a history of its own.
-        let keeps_flags = keeps_uids || self.mirror.is_some();
+        // A plain copy only adds to a folder that has a history of its own. A copy of an earlier
+        // backup has left only a gap.
+        let is_unnumbered = may_lack_mail && uids(&found).next().is_none();
+        let keeps_flags = keeps_uids || is_unnumbered || self.mirror.is_some();
         if keeps_flags {
             self.update_flags(stores, folder.key, &wanted, &found)
                 .await?;
@@ -185,6 +220,14 @@ impl Copier<'_> {
         let is_verified = !differs(&found);
         if !is_verified {
             self.add_fault(CopyFault::UidList(address.clone()));
+        }
+
+        // A first pass reads a backup, too, but the last one then confirms its UIDs.
+        if may_lack_mail && self.is_final() {
+            self.may_replace().await?;
+            stores
+                .renumber(folder.key, &wanted, &found, self.options.now)
+                .await?;
         }
 
         self.copy_validity(
@@ -292,15 +335,6 @@ impl Copier<'_> {
             stores.hand_over(&handovers).await
         }
     }
-}
-
-/// Leaves the UIDs to the target, which gives them as a restored store would.
-fn forget_uids(wanted: &mut UidList, now: UnixTime) {
-    for entry in wanted.messages.values_mut() {
-        entry.uid = None;
-    }
-    let after_restore = UidEpoch::beginning(now, Some(UidEpoch(0)));
-    wanted.uid_next = wanted.uid_next.max(after_restore.lowest_new_uid(now));
 }
 
 /// Takes `\Deleted` off the messages that the target has without it. Its user may have undeleted

@@ -36,6 +36,9 @@ pub use self::uid_list::{
 };
 use crate::{StoreFuture, Timeout};
 
+/// Messages for one call of [`MailFolders::renumber`], so that it ends in time.
+pub const MAX_RENUMBERED_AT_ONCE: usize = 1000;
+
 /// The UIDs and flags of all mail folders.
 pub trait MailFolders: UidLists {
     /// Prepares the store for IMAP; a process calls it before it opens its first folder. Older
