@@ -1,6 +1,6 @@
 //! IMAP with two servers on one keyspace.
 
-use cassmail_testbed::{ImapClient, STARTUP, ServerPair, deliver_to_bob, message_about};
+use cassmail_testbed::{ImapClient, STARTUP, Server, ServerPair, deliver_to_bob, message_about};
 
 #[test]
 fn sessions_on_two_nodes_see_each_others_changes_under_the_same_uids() {
@@ -61,6 +61,23 @@ fn reset_uids_raises_uidvalidity_on_all_nodes_and_keeps_mail_and_flags() {
 #[test]
 fn a_confirmation_by_force_raises_uidvalidity_since_it_may_follow_a_restore() {
     assert_new_validity_after(&["store", "confirm-replicas", "--force"]);
+}
+
+/// A snapshot from before the first login cannot tell which UIDs were given after it.
+#[test]
+fn uids_follow_the_clock_if_the_replicas_were_confirmed_by_force_before_the_first_login() {
+    let mut server = Server::plain();
+    deliver_to_bob(&server, &["first"]);
+    server.terminate();
+    server.wait_until_ended();
+
+    let confirmation = server.command(&["store", "confirm-replicas", "--force"], "");
+    confirmation.assert_success();
+    server.start_again();
+
+    let subjects = ImapClient::open(&server, "bob").subjects("1:*").unwrap();
+    let (&uid, _) = subjects.first_key_value().unwrap();
+    assert!(uid > 1_000_000, "{uid}");
 }
 
 fn assert_new_validity_after(command: &[&str]) {

@@ -95,8 +95,10 @@ pub async fn confirm_replicas(
     let new_epoch = begin_epoch(&session, options, &stored_view, evidence).await?;
     let mut view = confirmed_view(&session, options, &stored_view, &survey, evidence).await;
     let may_keep_old_uid_validity = new_epoch == Some(Reach::Some);
+    // A snapshot from before the first login has no epoch, but clients may know UIDs.
+    let may_lack_epoch = new_epoch.is_none() && evidence == RepairEvidence::Operator;
     // A data center that misses the epoch gets the record when it is back, and then skips UIDs.
-    view.record.losses += usize::from(may_keep_old_uid_validity);
+    view.record.losses += usize::from(may_keep_old_uid_validity || may_lack_epoch);
 
     // Servers may know of changes that they could not store. Only a new record overrules those.
     let is_recorded = stored_view.is_confirmed()
