@@ -103,7 +103,8 @@ impl CopyStore {
         if is_last && file.exists() {
             return Err(Failure::failed(anyhow!(
                 "the source is a backup, which lacks the latest mail; the last pass needs the data \
-                 folder of the stopped service. If it is the latest state, remove {}",
+                 folder of the stopped service. If it is the latest state that is left, remove {}; \
+                 if the service has run after it, also run cassmail store reset-uids on it",
                 file.display()
             )));
         }
