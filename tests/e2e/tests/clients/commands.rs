@@ -13,12 +13,11 @@ fn the_commands_that_are_printed_send_a_mail_and_fetch_it() {
         return;
     }
     let server = Server::start(Options::default());
-    let [send, _] = printed(&server);
+    let [send, by_pop3, by_imap] = printed(&server);
     shell(&send);
 
-    // By POP3, and by IMAP if the store serves it.
-    for fetch in &commands(&server.stdout())[1..] {
-        let fetched = shell(fetch);
+    for fetch in [by_pop3, by_imap] {
+        let fetched = shell(&fetch);
         assert!(
             fetched.starts_with("Return-Path: <alice@example.org>\r\n"),
             "{fetched}"
@@ -34,7 +33,7 @@ fn the_commands_that_are_printed_send_a_mail_and_fetch_it() {
 fn the_readme_has_the_commands_that_are_printed() {
     let server = Server::start(Options::default());
     let readme = std::fs::read_to_string("../../README.md").expect("there is a README");
-    let usual = [Port::Mx, Port::Pop3s].map(|port| (port as u16, server.port(port)));
+    let usual = [Port::Mx, Port::Pop3s, Port::Imaps].map(|port| (port as u16, server.port(port)));
     let as_usual = printed(&server).map(|command| {
         let ports = usual.iter();
         ports.fold(command, |command, (usual, here)| {
@@ -45,13 +44,10 @@ fn the_readme_has_the_commands_that_are_printed() {
     assert_eq!(commands(&first_section.replace("\\\n", " ")), as_usual);
 }
 
-/// The commands for SMTP and POP3.
-fn printed(server: &Server) -> [String; 2] {
-    let mut printed = commands(&server.stdout());
-    printed.retain(|command| !command.contains("imaps://"));
-    printed
-        .try_into()
-        .expect("one command to send, one to fetch")
+/// The commands for SMTP, POP3 and IMAP.
+fn printed(server: &Server) -> [String; 3] {
+    let printed = commands(&server.stdout()).try_into();
+    printed.expect("one command to send, two to fetch")
 }
 
 /// The indented lines that call curl, with single spaces.
