@@ -21,7 +21,7 @@ pub enum Port {
     Pop3 = 2110,
     /// POP3 with TLS from the first octet.
     Pop3s = 2995,
-    /// IMAP with STARTTLS; not on Cassandra, and with a configuration only if it has `imap`.
+    /// IMAP with STARTTLS; with a configuration only if it has `imap`.
     Imap = 2143,
     /// IMAP with TLS from the first octet; open whenever [`Port::Imap`] is.
     Imaps = 2993,
