@@ -28,6 +28,12 @@ fn embedded(folder: &Path) -> Embedded {
     Embedded::open(&Options::small(folder)).expect("opening")
 }
 
+/// Makes a backup in a folder, and opens it.
+async fn backup_of(store: &Embedded, folder: &Path) -> Arc<dyn Store> {
+    store.backup(folder.to_owned()).await.expect("a backup");
+    Arc::new(embedded(folder))
+}
+
 async fn copy(source: &Inbox, target: &Inbox) -> CopyReport {
     let report = copied_to(&source.store, &target.store).await;
     report.expect("a copy")
@@ -265,9 +271,7 @@ async fn a_copy_of_a_backup_has_its_flags_and_another_validity() {
     let live = Arc::new(embedded(&folder.path().join("data")));
     let source = Inbox::used_in(Arc::clone(&live) as _).await;
     let known = source.select().await;
-    let backup_folder = folder.path().join("backup");
-    live.backup(backup_folder.clone()).await.unwrap();
-    let backup = source.copy_in(&(Arc::new(embedded(&backup_folder)) as _));
+    let backup = source.copy_in(&backup_of(&live, &folder.path().join("backup")).await);
 
     for was_copied_before in [false, true] {
         let target = source.copy_in(&memory());
@@ -295,9 +299,7 @@ async fn a_last_pass_from_a_backup_replaces_the_uids_of_the_earlier_passes() {
     let live = Arc::new(embedded(&folder.path().join("data")));
     let source = Inbox::used_in(Arc::clone(&live) as _).await;
     let known = source.select().await;
-    let backup_folder = folder.path().join("backup");
-    live.backup(backup_folder.clone()).await.unwrap();
-    let backup = source.copy_in(&(Arc::new(embedded(&backup_folder)) as _));
+    let backup = source.copy_in(&backup_of(&live, &folder.path().join("backup")).await);
 
     let target_store = embedded(&folder.path().join("target"));
     let target = source.copy_in(&(Arc::new(target_store) as _));
@@ -321,9 +323,7 @@ async fn a_copy_of_a_newer_backup_brings_its_flags() {
 
     for keyword in ["Work", "Home"] {
         source.set_flags(id(5), keyword).await;
-        let backup_folder = folder.path().join(keyword);
-        live.backup(backup_folder.clone()).await.unwrap();
-        let backup = source.copy_in(&(Arc::new(embedded(&backup_folder)) as _));
+        let backup = source.copy_in(&backup_of(&live, &folder.path().join(keyword)).await);
 
         assert_eq!(copy(&backup, &target).await.faults, []);
         let flags = &target.uid_list().await.messages[&id(5)].attributes.flags;
