@@ -8,6 +8,7 @@ use std::sync::OnceLock;
 use cassmail_fuzz::{Target, find};
 use libfuzzer_sys::fuzz_target;
 
+#[expect(clippy::disallowed_methods, reason = "libFuzzer owns the command line")]
 fn target() -> &'static Target {
     static TARGET: OnceLock<&'static Target> = OnceLock::new();
     TARGET.get_or_init(|| {
