@@ -29,7 +29,7 @@ const ATTRIBUTES: [&str; 5] = [
     r#"(\Draft work) "29-Feb-2024 11:00:00 +0000""#,
 ];
 
-/// The sessions with both servers. A message has the same number and UID in both.
+/// The sessions with both servers. A message of INBOX has the same number and UID in both.
 struct Sessions {
     ours: ImapClient,
     theirs: ImapClient,
@@ -62,7 +62,9 @@ fn compare(messages: &[Message]) -> Option<Vec<Difference>> {
     let mut differences = searches::in_all_messages(&mut sessions, messages);
     for (uid, message) in (1..).zip(messages) {
         differences.extend(fetches::of_message(&mut sessions, uid, &message.name));
-        differences.extend(searches::in_message(&mut sessions, uid, message));
+    }
+    for message in messages {
+        differences.extend(searches::in_message(&mut sessions, message));
     }
 
     let tried = messages.len();

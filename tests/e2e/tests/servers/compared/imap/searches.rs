@@ -58,29 +58,35 @@ pub(super) fn in_all_messages(sessions: &mut Sessions, messages: &[Message]) -> 
     differences
 }
 
-pub(super) fn in_message(
-    sessions: &mut Sessions,
-    uid: usize,
-    message: &Message,
-) -> Vec<Difference> {
+/// Searches texts in a copy of the message, alone in a folder: on Cassandra, each of these many
+/// commands reads the newest rows of the selected folder. Leaves no folder selected.
+pub(super) fn in_message(sessions: &mut Sessions, message: &Message) -> Vec<Difference> {
     if message.octets.len() > MAX_SEARCHED_SIZE {
         return Vec::new();
+    }
+
+    for client in [&mut sessions.ours, &mut sessions.theirs] {
+        client.command("CREATE Searched");
+        client.append_to("Searched", "()", &message.octets);
+        client.command("SELECT Searched");
     }
 
     let mut differences = Vec::new();
     let content = String::from_utf8_lossy(&message.octets);
     for text in TEXTS.into_iter().chain(sample_words(&content)) {
         for key in TEXT_KEYS {
-            let keys = format!(
-                "CHARSET UTF-8 UID {uid} {key} {{{}+}}\r\n{text}",
-                text.len()
-            );
+            let keys = format!("CHARSET UTF-8 {key} {{{}+}}\r\n{text}", text.len());
             let [ours, theirs] = search(sessions, &keys);
             if ours != theirs {
                 let keys = format!("{key}={}", text.escape_default());
-                differences.push(difference(message, &keys, ours.contains(&uid)));
+                differences.push(difference(message, &keys, !ours.is_empty()));
             }
         }
+    }
+
+    for client in [&mut sessions.ours, &mut sessions.theirs] {
+        client.command("CLOSE");
+        client.command("DELETE Searched");
     }
     differences
 }
