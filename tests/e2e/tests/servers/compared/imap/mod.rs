@@ -6,6 +6,8 @@ mod messages;
 mod searches;
 mod structure;
 
+use std::thread;
+
 use cassmail_skip::{NO_PUBLIC_SUITES, skip};
 use cassmail_testbed::{ImapClient, Message, Options, Port, Server, Wire, say, settings};
 
@@ -28,6 +30,9 @@ const ATTRIBUTES: [&str; 5] = [
     r#"(\Deleted \Seen) "02-Feb-2020 06:00:00 -0500""#,
     r#"(\Draft work) "29-Feb-2024 11:00:00 +0000""#,
 ];
+
+/// On Cassandra the searches take minutes, and CI ends a program that shows no progress.
+const MESSAGES_PER_PROGRESS_LINE: usize = 50;
 
 /// The sessions with both servers. A message of INBOX has the same number and UID in both.
 struct Sessions {
@@ -63,8 +68,11 @@ fn compare(messages: &[Message]) -> Option<Vec<Difference>> {
     for (uid, message) in (1..).zip(messages) {
         differences.extend(fetches::of_message(&mut sessions, uid, &message.name));
     }
-    for message in messages {
+    for (number, message) in (1_usize..).zip(messages) {
         differences.extend(searches::in_message(&mut sessions, message));
+        if number.is_multiple_of(MESSAGES_PER_PROGRESS_LINE) {
+            say(&format!("progress: {}", thread::current().name().unwrap()));
+        }
     }
 
     let tried = messages.len();
